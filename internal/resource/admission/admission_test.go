@@ -420,7 +420,7 @@ func TestBlockedStatementsStopNoOthers(t *testing.T) {
 		if load.Waits() != ForMemory {
 			t.Errorf("a queued request waits for %d", load.Waits())
 		}
-		time.Sleep(2 * bypassAfter)
+		time.Sleep(standAfter)
 		load.expect(t, "granted")
 		large.expect(t, "waiting")
 		load.Shrink(40)
@@ -430,5 +430,36 @@ func TestBlockedStatementsStopNoOthers(t *testing.T) {
 		if bytes, _ := g.Usage(); bytes != 100 || large.Waits() != Running {
 			t.Errorf("%d bytes are charged, and the last request waits for %d", bytes, large.Waits())
 		}
+	})
+}
+
+// TestLoadsKeepTheirRateBesideBlockedStatements has statements stand still, one of them with an overdraft.
+func TestLoadsKeepTheirRateBesideBlockedStatements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		ask(t.Context(), g, 60, time.Now())
+		ask(t.Context(), g, 60, time.Now())
+		time.Sleep(2 * standAfter)
+		tooLarge := ask(t.Context(), g, 150, time.Time{})
+		for range 3 {
+			first, second := ask(t.Context(), g, 40, time.Time{}), ask(t.Context(), g, 40, time.Time{})
+			first.expect(t, "granted")
+			second.expect(t, "granted")
+			first.Release()
+			second.Release()
+		}
+		tooLarge.expect(t, "waiting")
+	})
+}
+
+// TestLargeStatementRunsBesideBlockedOnes has blocked statements within the limit, which leave all of the reserve to another.
+func TestLargeStatementRunsBesideBlockedOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		ask(t.Context(), g, 40, time.Now())
+		ask(t.Context(), g, 40, time.Now())
+		large := ask(t.Context(), g, 220, time.Time{})
+		time.Sleep(2 * standAfter)
+		large.expect(t, "granted")
 	})
 }

@@ -12,7 +12,9 @@
 // still, the waiter with the oldest transaction overdraws, unless an older one is doing so. That one may need a younger
 // one's lock, so without progress the others that may hold locks follow, one by one. Once the reserve is used up, they
 // fail with 40P01, which releases their locks. Waiters without locks cannot be part of a cycle, and wait on.
-// The lower half of the reserve is for any waiter, so that statements which are blocked do not stop all others.
+//
+// A statement that stands still, as one does that waits for a lock, leaves the limit to the others and counts against the
+// reserve. They leave half of the reserve for the cycles above, unless the other statements together fit the limit.
 package admission
 
 import (
@@ -55,8 +57,8 @@ const (
 	evictAfter = 5 * time.Second
 	// deadlockAfter is how long a waiter that may hold locks waits while no holder makes progress.
 	deadlockAfter = 20 * time.Second
-	// bypassAfter is how long a queue stands still before a further waiter overdraws. The others may be waiting for locks.
-	bypassAfter = 2 * stallAfter
+	// standAfter is how long a statement neither gets memory nor exchanges data with its client before it counts as standing still.
+	standAfter = 4 * time.Second
 	// rescueAfter is how long such a waiter waits before it overdraws out of turn.
 	rescueAfter = 15 * time.Second
 	// A request of up to Running/quickOne bytes skips the queue, while all such take up to Running/quickAll.
@@ -77,7 +79,6 @@ type Gate struct {
 		holders []*Ticket
 		queue   []*Ticket
 		moved   time.Time // when memory within the limit was last granted or returned
-		drawn   time.Time // when a waiter last overdrew
 	}
 }
 
@@ -91,8 +92,7 @@ func (g *Gate) Limits() Options { return g.o }
 func (g *Gate) Usage() (bytes int64, waiting int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	all, _ := g.held(time.Now())
-	return all + g.quick.Load() + g.buffered.Load() + g.kept.Load(), len(g.mu.queue)
+	return g.held(time.Now()).all + g.quick.Load() + g.buffered.Load() + g.kept.Load(), len(g.mu.queue)
 }
 
 // Fits returns 53200 if a statement of that cost can never run.
@@ -114,6 +114,7 @@ type Ticket struct {
 	holds       bool         // held is more than kept
 	claim       *Claim       // of the same connection, or nil
 	silentSince atomic.Int64 // in Unix nanoseconds; 0 unless the connection waits for its client
+	advanced    atomic.Int64 // in Unix nanoseconds: when it last got memory, or exchanged data with its client
 	waits       atomic.Int32 // a Wait
 
 	turns atomic.Pointer[Turns] // nil unless the connection has a turn
@@ -286,7 +287,9 @@ func (t *Ticket) Resume() {
 		return
 	}
 	if t.silentSince.Store(0); t.holds {
-		t.gate.progress.Store(time.Now().UnixNano())
+		now := time.Now().UnixNano()
+		t.advanced.Store(now)
+		t.gate.progress.Store(now)
 	}
 }
 
@@ -309,41 +312,82 @@ func (t *Ticket) precedes(other *Ticket) bool {
 
 // The remaining methods need the gate's lock.
 
-// held returns what all holders have, and the part that statements use whose clients are not silent.
-func (g *Gate) held(now time.Time) (all, active int64) {
-	for _, h := range g.mu.holders {
-		if all += h.held; h.silentFor(now) < stallAfter {
-			active += h.held - h.kept
-		}
+// charges are the bytes of some holders. Each is a part of the one before.
+type charges struct {
+	all        int64
+	statements int64 // of statements whose clients are not silent
+	active     int64 // of those that do not stand still
+}
+
+func (c charges) plus(other charges) charges {
+	return charges{c.all + other.all, c.statements + other.statements, c.active + other.active}
+}
+
+func (t *Ticket) charges(now time.Time) charges {
+	c := charges{all: t.held}
+	if t.silentFor(now) < stallAfter {
+		c.statements = t.held - t.kept
 	}
-	return all, active
+	if now.Sub(time.Unix(0, t.advanced.Load())) < patience(standAfter) {
+		c.active = c.statements
+	}
+	return c
+}
+
+// patience returns how long to wait now before more memory is granted.
+func patience(usual time.Duration) time.Duration {
+	if strained.Load() {
+		return usual * strainedPart
+	}
+	return usual
+}
+
+// held returns what all holders have.
+func (g *Gate) held(now time.Time) (sum charges) {
+	for _, h := range g.mu.holders {
+		sum = sum.plus(h.charges(now))
+	}
+	return sum
+}
+
+// common returns the limit with the lower half of the reserve. The rest is for those that others may wait for.
+func (g *Gate) common() int64 { return (g.o.Running + g.o.Ceiling) / 2 }
+
+// fitsBeside reports whether a statement of a size may run beside the bytes of others without an overdraft.
+func (g *Gate) fitsBeside(size, others int64) bool {
+	return others <= g.o.Running || others+size <= g.common()
 }
 
 // dispatch grants what fits in the order of arrival, and then considers an overdraft and an eviction. A ticket that
-// holds memory need not wait for earlier ones, which may be waiting for that memory.
+// holds memory need not wait for earlier ones, which may be waiting for that memory. Nobody waits behind a ticket without
+// locks that statements which stand still keep out.
 func (g *Gate) dispatch(now time.Time) {
 	if len(g.mu.queue) == 0 {
 		return
 	}
-	all, active := g.held(now)
+	held := g.held(now)
 	first := true
 	for _, t := range slices.Clone(g.mu.queue) {
-		withinLimit := active == t.held-t.kept || active+t.wanted <= UnderStrain(g.o.Running)
-		if (first || t.held > 0) && withinLimit && all+t.wanted <= g.o.Ceiling {
-			all, active, g.mu.moved = all+t.wanted, active+t.wanted, now
-			g.grant(t)
-		} else {
+		own := t.charges(now)
+		size, others, active := own.statements+t.wanted, held.statements-own.statements, held.active-own.active
+		withinLimit := active == 0 || active+size <= UnderStrain(g.o.Running)
+		standing := others - active
+		switch {
+		case (first || t.held > 0) && withinLimit && g.fitsBeside(size, others) && held.all+t.wanted <= g.o.Ceiling:
+			g.mu.moved = now
+			g.grant(t, now)
+			held = g.held(now)
+		case !t.age.IsZero() || g.fitsBeside(size, standing) && standing+size <= g.o.Ceiling:
 			first = false
 		}
 	}
-	if t := g.overdrawer(now, all); t != nil {
-		g.mu.drawn = now
+	if t := g.overdrawer(now, held.all); t != nil {
 		if t.overdraws = true; t.stuckFor(now) >= rescueAfter {
 			g.progress.Store(now.UnixNano()) // one may be enough
 		}
-		g.grant(t)
+		g.grant(t, now)
 	} else if len(g.mu.queue) > 0 {
-		g.evictFor(g.mu.queue[0], now, all)
+		g.evictFor(g.mu.queue[0], now, held.all)
 	}
 }
 
@@ -355,22 +399,15 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 			oldest = h
 		}
 	}
-	common := (g.o.Running + g.o.Ceiling) / 2 // the rest is for those that others may wait for
-	patience := stallAfter
-	if strained.Load() {
-		patience *= strainedPart
-	}
 	for _, t := range g.mu.queue {
 		limit := g.o.Ceiling
 		if t.age.IsZero() {
-			limit = common
+			limit = g.common()
 		}
-		still := min(now.Sub(g.mu.moved), now.Sub(t.queued))
-		stalled := still >= patience
-		bypasses := !strained.Load() && min(still, now.Sub(g.mu.drawn)) >= bypassAfter && all+t.wanted <= common
+		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= patience(stallAfter)
 		free := oldest == nil || oldest == t
 		inTurn := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
-		due := inTurn || bypasses || !t.age.IsZero() && t.stuckFor(now) >= rescueAfter
+		due := inTurn || !t.age.IsZero() && t.stuckFor(now) >= rescueAfter
 		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {
 			chosen = t
 		}
@@ -405,7 +442,8 @@ func (g *Gate) evictFor(t *Ticket, now time.Time, all int64) {
 	}
 }
 
-func (g *Gate) grant(t *Ticket) {
+func (g *Gate) grant(t *Ticket, now time.Time) {
+	t.advanced.Store(now.UnixNano())
 	if t.held == 0 {
 		g.mu.holders = append(g.mu.holders, t)
 	}
