@@ -541,7 +541,16 @@ func (c *conn) whyEnded() *types.Error {
 	return c.mu.ended
 }
 
-// clearDeadline lifts the time limit of the login, unless the connection is to end.
+// limitReads sets a deadline for reading, unless the connection is to end.
+func (c *conn) limitReads(after time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.ended == nil {
+		c.net.SetReadDeadline(time.Now().Add(after))
+	}
+}
+
+// clearDeadline lifts the time limit of the login or of limitReads, unless the connection is to end.
 func (c *conn) clearDeadline() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

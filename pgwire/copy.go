@@ -1,7 +1,11 @@
 package pgwire
 
 import (
+	"encoding/binary"
+	"errors"
 	"io"
+	"os"
+	"time"
 
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgproto3/v2"
@@ -24,6 +28,59 @@ func (r *copyReader) Read(p []byte) (int, error) {
 	n := copy(p, r.left)
 	r.left = r.left[n:]
 	return n, nil
+}
+
+// CopyInput is a reader of ResultWriter.CopyIn that can tell whether its client pauses.
+type CopyInput interface {
+	io.Reader
+	// Await waits until Read would return at once, and returns false if that takes longer than patience.
+	Await(patience time.Duration) bool
+}
+
+// Await implements CopyInput.
+func (r *copyReader) Await(patience time.Duration) bool {
+	for len(r.left) == 0 && r.err == nil {
+		if !r.conn.awaitPiece(patience) {
+			return false
+		}
+		r.left, r.err = r.conn.receiveCopy()
+	}
+	return true
+}
+
+// awaitPiece buffers what receivePiece needs next, and returns false if that takes longer than patience.
+func (c *conn) awaitPiece(patience time.Duration) bool {
+	if c.in.err != nil || c.in.w-c.in.r >= c.pieceLength() {
+		return true
+	}
+	c.limitReads(patience)
+	defer c.clearDeadline()
+	for c.in.w-c.in.r < c.pieceLength() {
+		err := c.in.fill(c.pieceLength())
+		if errors.Is(err, os.ErrDeadlineExceeded) && c.whyEnded() == nil {
+			return false
+		}
+		if err != nil {
+			c.in.err = err
+			break
+		}
+	}
+	return true
+}
+
+// pieceLength returns how many bytes receivePiece reads next, as far as those in the buffer tell.
+func (c *conn) pieceLength() int {
+	switch {
+	case c.copyLeft > 0:
+		return min(c.copyLeft, growStep)
+	case c.in.w-c.in.r < headerSize:
+		return headerSize
+	}
+	size := int(int32(binary.BigEndian.Uint32(c.in.buf[c.in.r+1:]))) - 4
+	if size < 0 || size > c.in.limit { // the header is refused
+		return headerSize
+	}
+	return headerSize + min(size, growStep)
 }
 
 // receiveCopy reads the next message of a copy: data, io.EOF, or what went wrong. A broken

@@ -150,7 +150,9 @@ func (c *copySink) flush(ctx context.Context, n int) error {
 			return clientError(err)
 		}
 		c.bytes -= rowsBytes(c.pending[:n])
-		c.pending, c.sent = c.pending[n:], c.sent+n
+		if c.pending, c.sent = c.pending[n:], c.sent+n; len(c.pending) == 0 {
+			c.pending = nil // keeps no row alive
+		}
 		c.rows += res.Count()
 		c.t.EndStatement(nil)
 		return res.Rows.Close()

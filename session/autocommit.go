@@ -171,7 +171,7 @@ func (h *heldResult) CopyIn(columns int, binary bool) (_ io.Reader, err error) {
 		}
 		h.recorded = exec.NewSpool(h.memory)
 	}
-	return io.MultiReader(&replayedInput{pieces: h.recorded, count: h.recorded.Len()}, h), nil
+	return &replayedInput{pieces: h.recorded, count: h.recorded.Len(), held: h}, nil
 }
 
 // Read reads and records the client's COPY data.
@@ -192,17 +192,23 @@ func (h *heldResult) forgetInput() {
 	}
 }
 
-// replayedInput reads the first pieces of recorded input.
+// replayedInput reads the first pieces of recorded input, and then the client's.
 type replayedInput struct {
 	pieces      *exec.Spool
 	next, count int
 	rest        []byte
+	held        *heldResult
+}
+
+// Await implements pgwire.CopyInput.
+func (r *replayedInput) Await(patience time.Duration) bool {
+	return len(r.rest) > 0 || r.next < r.count || awaitInput(r.held.input, patience)
 }
 
 func (r *replayedInput) Read(p []byte) (int, error) {
 	if len(r.rest) == 0 {
 		if r.next == r.count {
-			return 0, io.EOF
+			return r.held.Read(p)
 		}
 		piece, err := r.pieces.Row(r.next)
 		if err != nil {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -242,9 +243,9 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	}
 	in, err := w.CopyIn(len(columns), format.binary)
 	if err == nil {
-		progress := s.info.copying.Load()
-		load.input = &chargedCopy{Reader: progressReader{in, progress}, ctx: ctx, intake: &s.intake, progress: progress}
-		err = load.run(ctx, load.input)
+		input := &chargedCopy{client: in, ctx: ctx, intake: &s.intake, progress: s.info.copying.Load(), store: load.store}
+		err = load.run(ctx, input)
+		err = cmp.Or(input.failed, err) // which would blame the line that was being read
 	}
 	var n int64
 	if err == nil {
@@ -266,7 +267,6 @@ type copyLoad struct {
 	names     []string
 	format    *copyFormat
 	functions *builtin.Context
-	input     *chargedCopy
 	sink      RowSink
 	notNull   []bool
 	nulled    []bool
@@ -429,18 +429,14 @@ func (l *copyLoad) add(ctx context.Context, row types.Row, line int) error {
 	l.session.info.copying.Load().tuples.Add(1)
 	l.batch = append(l.batch, row)
 	l.bytes += int(exec.RowSize(row))
-	if l.input.slow() {
-		return l.pause(ctx)
-	}
 	if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {
 		return nil
 	}
 	return l.flush(ctx)
 }
 
-// pause stores all rows so far, and returns their memory.
-func (l *copyLoad) pause(ctx context.Context) error {
-	defer l.input.release()
+// store writes all rows so far, also those that the sink buffers.
+func (l *copyLoad) store(ctx context.Context) error {
 	err := l.flush(ctx)
 	if sink, buffers := l.sink.(BufferedSink); buffers && err == nil {
 		err = sink.Flush(ctx)
@@ -463,6 +459,7 @@ func (l *copyLoad) flush(ctx context.Context) error {
 		}
 		err = &e
 	}
+	clear(l.batch) // keeps no row alive
 	l.batch, l.bytes = l.batch[:0], 0
 	return err
 }

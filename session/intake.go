@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/workmem"
+	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -119,15 +120,17 @@ const (
 // chargedCopy is the input of COPY FROM. It charges the memory of the batches, and of a row that exceeds them, before
 // they are read.
 type chargedCopy struct {
-	io.Reader
+	client   io.Reader
 	ctx      context.Context
 	intake   *intake
 	progress *copyProgress
+	store    func(context.Context) error // writes all complete rows so far
+	failed   error                       // of store
 
 	rows, rowStart int64 // progress.tuples and progress.bytes when the last complete row was noticed
 	charged        int64
 
-	free   int64         // progress.bytes at the last release
+	free   int64         // progress.bytes at the last pause
 	waited time.Duration // for the client, since then
 }
 
@@ -135,6 +138,12 @@ func (c *chargedCopy) Read(b []byte) (int, error) {
 	read := c.progress.bytes.Load()
 	if rows := c.progress.tuples.Load(); rows != c.rows {
 		c.rows, c.rowStart = rows, read
+	}
+	if c.failed == nil && read > c.free && c.isSlow() {
+		c.failed = c.pause(read)
+	}
+	if c.failed != nil {
+		return 0, c.failed
 	}
 	if need := max(copyCost, admission.ByteCost*(read-c.rowStart)); read-c.free > copyFreeBytes && need > c.charged {
 		if c.charged > 0 {
@@ -145,19 +154,36 @@ func (c *chargedCopy) Read(b []byte) (int, error) {
 		}
 		c.charged = need
 	}
-	began := time.Now()
-	n, err := c.Reader.Read(b)
-	c.waited += time.Since(began)
-	return n, err
+	return progressReader{c.client, c.progress}.Read(b)
 }
 
-// slow reports whether the client is too slow for the COPY to keep its memory until a batch is full. c may be nil.
-func (c *chargedCopy) slow() bool { return c != nil && c.waited >= copyPatience }
+// isSlow waits for more input, and reports whether the client is too slow for the COPY to keep its memory until a batch is full.
+func (c *chargedCopy) isSlow() bool {
+	began := time.Now()
+	arrived := awaitInput(c.client, copyPatience-c.waited)
+	c.waited += time.Since(began)
+	return !arrived || c.waited >= copyPatience
+}
 
-// release returns the memory once all rows that were read are written. It is charged again when more input has come.
-func (c *chargedCopy) release() {
-	if c.intake.ticket != nil {
-		c.intake.ticket.Shrink(c.charged)
+// awaitInput is pgwire.CopyInput.Await. Another kind of reader never pauses.
+func awaitInput(in io.Reader, patience time.Duration) bool {
+	client, ok := in.(pgwire.CopyInput)
+	return !ok || client.Await(patience)
+}
+
+// pause stores the complete rows, and returns all memory but that of a long incomplete one. It is charged again when
+// more input has come.
+func (c *chargedCopy) pause(read int64) error {
+	if err := c.store(c.ctx); err != nil {
+		return err
 	}
-	c.charged, c.free, c.waited = 0, c.progress.bytes.Load(), 0
+	var kept int64
+	if begun := read - c.rowStart; begun > copyFreeBytes {
+		kept = min(c.charged, admission.ByteCost*begun)
+	}
+	if c.intake.ticket != nil {
+		c.intake.ticket.Shrink(c.charged - kept)
+	}
+	c.charged, c.free, c.waited = kept, read, 0
+	return nil
 }

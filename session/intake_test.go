@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -419,5 +420,46 @@ func TestSlowCopyReturnsItsMemory(t *testing.T) {
 	out.Close()
 	if tag := <-done; tag.RowsAffected() != int64(lines) {
 		t.Errorf("%q for %d lines", tag, lines)
+	}
+}
+
+// TestPausedCopyReturnsItsMemory has a client send enough to be charged, and then stop amid a row and a message.
+func TestPausedCopyReturnsItsMemory(t *testing.T) {
+	m, gate := newMemory(), admission.NewGate(admission.Options{Running: 16 << 20, Ceiling: 32 << 20, Buffers: 1 << 20, Kept: 1 << 20})
+	s := tight{t, gate, serveHost(t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return m, nil }, Admission: gate}))}
+	conn, admin := s.connect().PgConn(), s.connect()
+	lastValue(t.Context(), admin, "CREATE TABLE t (id int PRIMARY KEY, line text)")
+	send := func(bytes []byte) {
+		if _, err := conn.Conn().Write(bytes); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const lines = 50
+	var data []byte
+	for i := range lines {
+		data = fmt.Appendf(data, "%d\t%s\n", i, strings.Repeat("x", 20_000))
+	}
+	messages, _ := (&pgproto3.Query{String: "COPY t FROM STDIN"}).Encode(nil)
+	messages, _ = (&pgproto3.CopyData{Data: data}).Encode(messages)
+	messages, _ = (&pgproto3.CopyDone{}).Encode(messages)
+	half := len(messages) / 2
+	send(messages[:half])
+	s.await("the COPY has read rows, and is charged nothing", func(int64, int) bool {
+		hasRead := lastValue(t.Context(), admin, "SELECT bytes_processed > 400000 FROM pg_stat_progress_copy") == "t"
+		bytes, _ := gate.Usage()
+		return hasRead && bytes < 1<<20
+	})
+	send(messages[half:])
+	for {
+		switch message, err := conn.ReceiveMessage(t.Context()); m := message.(type) {
+		case *pgproto3.CopyInResponse:
+		case *pgproto3.CommandComplete:
+			if string(m.CommandTag) != fmt.Sprint("COPY ", lines) {
+				t.Errorf("%s for %d lines", m.CommandTag, lines)
+			}
+			return
+		default:
+			t.Fatalf("%+v, %v", message, err)
+		}
 	}
 }
