@@ -192,7 +192,7 @@ var layers = map[string]layer{
 		"internal/shard/postings", "internal/vector/search", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol", "internal/cluster/relay",
 		"session", "internal/sql/builtin", "internal/sql/catalog", "cluster", "distance", "internal/sql/ddl", "internal/sql/exec", "hashring", "hlc",
-		"internal/shard/integrity", "internal/shard/transfer",
+		"internal/shard/integrity", "internal/shard/transfer", "internal/resource/readahead",
 		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "internal/sql/binder", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "internal/sql", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "internal/vector/vecindex", "vectorpart", "wal",
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/resource/throttle", "internal/vector/vecstore",
 	}},
@@ -200,7 +200,7 @@ var layers = map[string]layer{
 		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
-		"internal/cluster/autoplace",
+		"internal/cluster/autoplace", "internal/resource/readahead",
 		"internal/vector/deferral", "internal/base/retry", "internal/sql/standin",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/resource/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/resource/throttle",
@@ -295,9 +295,10 @@ var layers = map[string]layer{
 	"internal/test/slowdisk":  {0, nil},
 	"internal/test/shop":      {0, nil},
 
-	"internal/cluster/pgenv":     {0, nil},
-	"internal/resource/memlimit": {0, []string{"internal/resource/admission"}},
-	"internal/test/vectordata":   {1, []string{"distance"}},
+	"internal/cluster/pgenv":      {0, nil},
+	"internal/resource/memlimit":  {0, []string{"internal/resource/admission"}},
+	"internal/resource/readahead": {1, []string{"internal/resource/memlimit"}},
+	"internal/test/vectordata":    {1, []string{"distance"}},
 }
 
 // TestLayers holds the import table: no arrow points up, none is missing from it.

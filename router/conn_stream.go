@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/resource/readahead"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -122,8 +123,9 @@ func (s *stream) readRows(once bool) error {
 	batch := make([]types.Row, 0, s.few)
 	slab := make(types.Row, min(s.few, slabRows)*len(s.columns)) // for the next rows
 	size, skipped := 0, 0
-	var ahead readAhead
-	defer ahead.end()
+	var part readahead.Part
+	defer part.End()
+	batches := streamAhead + 2 // one is being filled, and the reader has one
 	for s.rows.Next() {
 		raw := s.rows.Raw()
 		if len(slab) < len(raw) {
@@ -138,7 +140,10 @@ func (s *stream) readRows(once bool) error {
 			size += len(b)
 		}
 		batch = append(batch, row)
-		if heavy := ahead.isFull(size); heavy || len(batch) == streamBatch {
+		if heavy := part.IsFull(size, streamBytes, batches); heavy || len(batch) == streamBatch {
+			if heavy {
+				slab = nil // it would keep these rows alive with later ones
+			}
 			if s.decoded >= loadRowsMin {
 				throttle.NoteBulk()
 			}
@@ -318,7 +323,7 @@ func (s *stream) ready() ([]types.Row, bool) {
 		return nil, false
 	}
 	batch := s.mu.batches[0]
-	s.mu.batches = s.mu.batches[1:]
+	s.mu.batches[0], s.mu.batches = nil, s.mu.batches[1:]
 	s.announce()
 	return batch, true
 }

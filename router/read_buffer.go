@@ -72,7 +72,7 @@ func holdRows(ctx context.Context, rows exec.Rows, limit int) (_ *heldRows, err 
 func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 	if len(h.batches) > 0 {
 		batch := h.batches[0]
-		h.batches = h.batches[1:]
+		h.batches[0], h.batches = nil, h.batches[1:]
 		return batch, nil
 	}
 	if batch, err := h.further.Next(ctx); len(batch) > 0 || err != nil {

@@ -454,6 +454,10 @@ func (a *prefetchedRows) Next(ctx context.Context) ([]types.Row, error) {
 		a.returned = true
 		return *a.first, nil
 	}
+	if a.first != nil && !a.ended {
+		clear(*a.first) // a slow client may take long over the rest
+		*a.first = (*a.first)[:0]
+	}
 	if batch, err := a.further.Next(ctx); len(batch) > 0 || err != nil {
 		return batch, err
 	}

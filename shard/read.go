@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/resource/readahead"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -240,6 +241,7 @@ type scan struct {
 	rows      *rowDecoder
 	current   txn.Row // see hold
 	out       []types.Row
+	part      readahead.Part
 
 	wholeKeys bool        // each range is one row's key
 	byKey     *txn.Reader // reads them instead of iter; nil before the first
@@ -265,7 +267,7 @@ type keyRange struct {
 }
 
 // A scan returns a small batch first, since a LIMIT may want no more, and then larger ones. A batch also ends
-// once its stored rows exceed batchBytes.
+// once its stored rows exceed batchBytes, or its part of the memory for reading ahead.
 var (
 	firstBatch = threshold.Of("shard.firstBatch", 16, 1, 4)
 	batchRows  = threshold.Of("shard.batchRows", 256, 4, 64)
@@ -365,6 +367,7 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 			c.ranges, c.lookup.at = nil, len(c.lookup.keys.Ends)
 		}
 	}
+	clear(c.out[len(c.out):cap(c.out)]) // keeps no row of a longer batch alive
 	return c.out, nil
 }
 
@@ -380,7 +383,7 @@ func (c *scan) growBatch() {
 // nextRows fills c.out with the next stored rows that pass the filter.
 func (c *scan) nextRows(ctx context.Context) error {
 	c.out = c.out[:0]
-	for size := 0; len(c.out) < c.batchSize && size < batchBytes; {
+	for size := 0; len(c.out) < c.batchSize && !c.part.IsFull(size, batchBytes, 1); {
 		row, err := c.nextStored(ctx)
 		if err != nil || row == nil {
 			return err
@@ -528,6 +531,7 @@ func (c *scan) nextRange() error {
 
 // Close releases the scan's iterators, readers and buffers.
 func (c *scan) Close() error {
+	c.part.End()
 	c.watch.Report()
 	c.ranges, c.watch = nil, nil
 	err := cmp.Or(c.closeLookup(), c.byTerms.close())

@@ -22,9 +22,15 @@ type rowDecoder struct {
 	buf     types.Row     // free space for output rows
 	values  types.Keeper
 	rows    int // rows in the last allocation of buf
+	size    int // of the current stored row
+	kept    int // the sizes of the rows that are kept in that allocation
 }
 
-var firstRows = threshold.Of("shard.firstRows", 8, 1, 4)
+var (
+	firstRows = threshold.Of("shard.firstRows", 8, 1, 4)
+	// Rows that share an allocation keep one another's values alive, so it takes no more once they have slabBytes.
+	slabBytes = threshold.Of("shard.slabBytes", 128<<10, 256, 4<<10)
+)
 
 func newRowDecoder(t *table, attrs []int, need []bool) *rowDecoder {
 	m := &rowDecoder{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.Types))}
@@ -38,7 +44,7 @@ func newRowDecoder(t *table, attrs []int, need []bool) *rowDecoder {
 // may change afterwards. The result is valid until the next call.
 func (m *rowDecoder) decode(row txn.Row) (types.Row, error) {
 	value := row.Value
-	m.written = row.Written
+	m.written, m.size = row.Written, len(value)
 	if m.points {
 		m.stored = append(m.stored[:0], value...)
 		value = m.stored
@@ -56,7 +62,7 @@ func (m *rowDecoder) decode(row txn.Row) (types.Row, error) {
 // reserve allocates space for n output rows, unless some is left.
 func (m *rowDecoder) reserve(n int) {
 	if len(m.buf) < len(m.attrs) { // use up the rest first, since kept rows hold the whole allocation alive
-		m.buf = make(types.Row, n*len(m.attrs))
+		m.buf, m.kept = make(types.Row, n*len(m.attrs)), 0
 	}
 }
 
@@ -65,7 +71,7 @@ func (m *rowDecoder) reserve(n int) {
 func (m *rowDecoder) project(unit uint32) types.Row {
 	if len(m.buf) < len(m.attrs) {
 		m.rows = min(max(firstRows, 2*m.rows), batchRows)
-		m.buf = make(types.Row, m.rows*len(m.attrs))
+		m.buf, m.kept = make(types.Row, m.rows*len(m.attrs)), 0
 	}
 	if len(m.attrs) == 0 {
 		return types.Row{}
@@ -107,6 +113,9 @@ func (m *rowDecoder) keep() {
 		}
 	}
 	m.buf = m.buf[len(m.attrs):]
+	if m.kept += m.size; m.kept >= slabBytes {
+		m.buf, m.rows = nil, 0
+	}
 }
 
 // prefetchedMax is the most bytes of a row that a scan prefetches.

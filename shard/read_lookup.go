@@ -82,15 +82,16 @@ func (c *scan) nextByLookup(ctx context.Context) error {
 		if b.fit > 0 {
 			n = min(n, b.fit)
 		}
-		size, err := b.fetchRows(c, n)
-		for ; err == nil && size > batchBytes && n > 1; size, err = b.fetchRows(c, n) {
+		most := c.part.BatchBytes(batchBytes, 1)
+		size, err := b.fetchRows(c, n, most)
+		for ; err == nil && size > most && n > 1; size, err = b.fetchRows(c, n, most) {
 			n /= 2
 			b.fit = n
 		}
 		if err != nil {
 			return err
 		}
-		if size < batchBytes/4 {
+		if c.part.Note(size, 1); size < most/4 {
 			b.fit *= 2
 		}
 		b.at += n
@@ -102,8 +103,8 @@ func (c *scan) nextByLookup(ctx context.Context) error {
 }
 
 // fetchRows fills c.out with the rows of the next n entries, with nil for those that are filtered out, and
-// returns their stored size. If n > 1, it stops early once the size exceeds batchBytes.
-func (b *indexLookup) fetchRows(c *scan, n int) (size int, err error) {
+// returns their stored size. If n > 1, it stops early once the size exceeds most.
+func (b *indexLookup) fetchRows(c *scan, n, most int) (size int, err error) {
 	b.order = b.order[:0]
 	if !b.sorted {
 		for i := range n {
@@ -132,7 +133,7 @@ func (b *indexLookup) fetchRows(c *scan, n int) (size int, err error) {
 		if c.out[i] == nil {
 			continue
 		}
-		if size += len(value); size > batchBytes && n > 1 {
+		if size += len(value); size > most && n > 1 {
 			break
 		}
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"runtime"
 	"testing"
 
@@ -36,5 +37,31 @@ func TestKeptMemory(t *testing.T) {
 			t.Errorf("%s: %d kB are held", text, got>>10)
 		}
 		s.run("COMMIT")
+	}
+}
+
+// TestPausedScanKeepsOneBatch has cursors stop amid wide rows, as the results of slow clients do.
+func TestPausedScanKeepsOneBatch(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).session()
+	s.run("CREATE TABLE docs (id int PRIMARY KEY, author int, body text); CREATE INDEX ON docs (author)")
+	s.run("INSERT INTO docs SELECT i, 1, repeat(md5(i::text), 1500) FROM generate_series(1, 400) i")
+	s.run("SET enable_seqscan = off")
+	const cursors = 20
+	for _, text := range []string{"SELECT body FROM docs", "SELECT body FROM docs WHERE author = 1"} {
+		held := func(cursors int) int64 {
+			s.run("BEGIN")
+			defer s.run("COMMIT")
+			for i := range cursors {
+				s.run(fmt.Sprintf("DECLARE c%d NO SCROLL CURSOR FOR %s; MOVE 380 FROM c%[1]d", i, text))
+			}
+			var m runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&m)
+			return int64(m.HeapAlloc)
+		}
+		before := held(1)
+		if each := (held(1+cursors) - before) / cursors; each > 2<<20 {
+			t.Errorf("%s: a cursor holds %d kB", text, each>>10)
+		}
 	}
 }
