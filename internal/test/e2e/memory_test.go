@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 var (
@@ -37,7 +39,8 @@ const (
 	clientsThatFit = 3
 )
 
-// TestMemoryBudget runs a drawn mix of heavy work with as many clients as fit, and with ten times as many.
+// TestMemoryBudget runs a drawn mix of heavy work with as many clients as fit, and with ten times as many. Slow and
+// blocked clients stay connected meanwhile.
 func TestMemoryBudget(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("it reads /proc")
@@ -53,6 +56,7 @@ func TestMemoryBudget(t *testing.T) {
 	var beside sync.WaitGroup
 	beside.Go(func() { m.operate(ctx) })
 	m.stall()
+	finishSlow := m.beSlow()
 
 	var fitting, crowded effort
 	for began := time.Now(); !t.Failed(); {
@@ -62,6 +66,7 @@ func TestMemoryBudget(t *testing.T) {
 			break
 		}
 	}
+	finishSlow()
 	stop()
 	beside.Wait()
 
@@ -313,6 +318,56 @@ func (m *mix) stall() {
 		if _, err := connect(m.t, m.url).PgConn().Conn().Write(append([]byte{'Q', 1, 200, 0, 0}, make([]byte, 1<<20)...)); err != nil {
 			m.t.Fatal(err)
 		}
+	}
+}
+
+// So many clients of each kind are slow or blocked throughout.
+const slowReaders, slowLoaders, blockedWriters = 40, 6, 2
+
+// beSlow leaves clients that do not read a large result, that pause within a COPY, and whose large upserts wait for a
+// lock. finish lets the loaders and writers go on, and requires that they succeed.
+func (m *mix) beSlow() (finish func()) {
+	ctx, holder := m.t.Context(), connect(m.t, m.url)
+	mustExec(m.t, holder, "CREATE TABLE shipped (client int, id int, body text, PRIMARY KEY (client, id)); INSERT INTO shipped VALUES (-1, 1)")
+	mustExec(m.t, holder, "BEGIN; UPDATE shipped SET body = '' WHERE client = -1")
+	for range slowReaders {
+		frontend := connect(m.t, m.url).PgConn().Frontend()
+		frontend.Send(&pgproto3.Query{String: "SELECT body FROM document WHERE client = -1"})
+		if err := frontend.Flush(); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	var clients sync.WaitGroup
+	goOn := make(chan struct{})
+	succeed := func(what string, rows int64, tag pgconn.CommandTag, err error) {
+		if err := wrote(rows, tag, err); err != nil {
+			m.t.Errorf("%s: %v", what, err)
+		}
+	}
+	for client := range slowLoaders {
+		conn := connect(m.t, m.url)
+		clients.Go(func() {
+			n, err := conn.CopyFrom(ctx, pgx.Identifier{"shipped"}, []string{"client", "id", "body"}, pgx.CopyFromSlice(20, func(i int) ([]any, error) {
+				if i == 10 {
+					<-goOn
+				}
+				return []any{client, i, documentBody}, nil
+			}))
+			succeed("a slow COPY", 20, pgconn.NewCommandTag(fmt.Sprint("COPY ", n)), err)
+		})
+	}
+	for range blockedWriters {
+		conn := connect(m.t, m.url)
+		clients.Go(func() {
+			tag, err := conn.Exec(ctx, `INSERT INTO shipped SELECT -1, id, body FROM unnest($1::text[]) WITH ORDINALITY AS u (body, id)
+				ON CONFLICT (client, id) DO UPDATE SET body = excluded.body`, slices.Repeat([]string{documentBody}, 100))
+			succeed("a blocked upsert", 100, tag, err)
+		})
+	}
+	return func() {
+		close(goOn)
+		mustExec(m.t, holder, "COMMIT")
+		clients.Wait()
 	}
 }
 
