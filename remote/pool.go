@@ -271,10 +271,11 @@ func (p *Pool) takeIdle(kept bool) (conn *Conn, shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	mayShare, others := p.client.opts.DialShared != nil, p.mu.open-p.mu.kept
+	p.mu.crowd = max(p.mu.crowd-1, 0)
 	if kept {
 		shared = mayShare && p.mu.kept >= crowdFrom
 	} else {
-		if p.mu.crowd = max(p.mu.crowd-1, 0); mayShare && others-len(p.mu.idle) >= crowdFrom {
+		if mayShare && others-len(p.mu.idle) >= crowdFrom {
 			p.mu.crowd = crowdFor
 		}
 		shared = p.mu.crowd > 0

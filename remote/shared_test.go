@@ -104,3 +104,22 @@ func TestKeptConnectionsAreACrowdOfTheirOwn(t *testing.T) {
 		}
 	})
 }
+
+// TestCrowdEndsWhenItIsKept has a crowd go on by GetKept, as a tenant's sessions do once they wait for turns.
+func TestCrowdEndsWhenItIsKept(t *testing.T) {
+	onCrowd(t, func(t *testing.T, _ *toyShard, pool *Pool, conns []*Conn) {
+		releaseAll(conns)
+		for range crowdFor {
+			conn, err := pool.GetKept(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn.Release()
+		}
+		other := get(t, pool)
+		defer other.Release()
+		if other.shared {
+			t.Error("a lone connection is shared with a crowd that has left")
+		}
+	})
+}
