@@ -28,6 +28,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
@@ -47,6 +48,8 @@ type DemoOptions struct {
 	DefaultStrategy string // the default of helios.default_strategy; "" for hash
 
 	MaxConnections int // of SQL clients, at the router and at each node; 0: their defaults
+
+	Turns *admission.Turns // World.Turns, for all nodes together
 
 	// Ready, if set, is told the URL once SQL is answered.
 	Ready func(url string)
@@ -81,7 +84,7 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 		return err
 	}
 	d := &demo{o: o, world: sharedWorld(2*o.Shards + 1), dir: o.DataDir, failed: make(chan error, 1)}
-	d.world.Logger, d.world.SegmentBytes = log, 8<<20
+	d.world.Logger, d.world.SegmentBytes, d.world.Turns = log, 8<<20, o.Turns
 	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
 	if d.world.features, err = o.enabledFeatures(); err != nil {
 		return err

@@ -27,6 +27,9 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
+			processors, unwatch := watchMachine()
+			defer unwatch()
+			o.Turns = processors.turns()
 			return node.Demo(cmd.Context(), o)
 		},
 	}

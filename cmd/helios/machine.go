@@ -78,9 +78,10 @@ func watchMachine() (_ *pressure, stop func()) {
 	look := func(passed time.Duration) {
 		l, ok := meter.read(passed, ownTime())
 		l.lone, l.bulk = socket.MetLone(), current.hadLongTurns(l, passed)
-		if current.follow(l); ok || share.state == spareThreads {
+		if ok || share.state == spareThreads {
 			follow(l)
 		}
+		current.follow(l) // its slots are those of the new state
 	}
 	var thread sync.WaitGroup
 	quit := make(chan struct{})
