@@ -26,9 +26,6 @@ const (
 	// FixedRounding adds the field fixedRounding of an index.
 	FixedRounding Version = 21
 
-	// ExactDrops has DROP OWNED keep the grants of third roles, and DROP SCHEMA cascade to the users of its extensions.
-	ExactDrops Version = 21
-
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 

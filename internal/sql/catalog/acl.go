@@ -312,10 +312,10 @@ func (a Access) trimmed() []Grant {
 	return out
 }
 
-// Forgotten gives a list without what a role gave, and what it has from the owner or from a grantor that revokes.
-func (a Access) Forgotten(role types.OID, revokes func(grantor types.OID) bool) []Grant {
+// Forgotten gives a list without anything that a role has or gave.
+func (a Access) Forgotten(role types.OID) []Grant {
 	for _, g := range slices.Clone(a.ACL) {
-		if g.Grantee == role && (g.Grantor == a.Owner || revokes(g.Grantor)) || g.Grantor == role {
+		if g.Grantee == role || g.Grantor == role {
 			a.ACL, _ = a.Revoked(g, true) // cascading never fails
 		}
 	}

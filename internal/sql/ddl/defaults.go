@@ -92,7 +92,7 @@ func (x defaults) disown(role types.OID) {
 		case r.OID == role:
 			return nil
 		default:
-			d.ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.OID, ACL: d.ACL}.Forgotten(role, func(types.OID) bool { return true })
+			d.ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.OID, ACL: d.ACL}.Forgotten(role)
 			if slices.Equal(catalog.SortACL(d.ACL), noDefault(d, r.OID)) {
 				return nil
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -199,24 +198,23 @@ func relationsOf(cat *catalog.Catalog, owned func(types.OID) bool) []*catalog.Re
 	return out
 }
 
-// forgetGrants revokes from a role what owners and the user have granted it on objects that it does not own.
+// forgetGrants takes a role out of all access lists of objects that it does not own.
 func (a *applier) forgetGrants(role types.OID) error {
-	revokes := func(grantor types.OID) bool { return grantor == a.user.OID || !a.env.Reached(protocol.ExactDrops) }
 	for _, d := range a.cat().Databases() {
 		if next := *d; next.Owner != role && len(next.ACL) > 0 {
-			next.ACL = next.Access().Forgotten(role, revokes)
+			next.ACL = next.Access().Forgotten(role)
 			a.edit.PutDatabase(next)
 		}
 	}
 	for _, s := range a.cat().Schemas() {
 		if s.Owner != role && len(s.ACL) > 0 {
 			next := *s
-			next.ACL = s.Access().Forgotten(role, revokes)
+			next.ACL = s.Access().Forgotten(role)
 			a.edit.PutSchema(&next)
 		}
 	}
 	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) bool {
-		f.ACL = f.Access().Forgotten(role, revokes)
+		f.ACL = f.Access().Forgotten(role)
 		return f.Owner != role
 	})
 	var changed []*catalog.Relation
@@ -225,9 +223,9 @@ func (a *applier) forgetGrants(role types.OID) error {
 			continue
 		}
 		next := r.Clone()
-		next.ACL = a.cat().Access(r).Forgotten(role, revokes)
+		next.ACL = a.cat().Access(r).Forgotten(role)
 		for i := range next.Columns {
-			next.Columns[i].ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.Owner, ACL: r.Columns[i].ACL}.Forgotten(role, revokes)
+			next.Columns[i].ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.Owner, ACL: r.Columns[i].ACL}.Forgotten(role)
 		}
 		if !next.Same(r) {
 			changed = append(changed, next)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -23,10 +22,6 @@ func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 		return dependencyError(a.cat(), a.env.SearchPath, targets, closure)
 	}
 	for _, e := range closure.Cascades {
-		if e.To.Kind == depend.Extension && closure.Cause(e.To).To.Kind == depend.Schema && !a.env.Reached(protocol.ExactDrops) {
-			return types.Errorf("55000", "dropping the schema of an extension in use needs protocol version %d", protocol.ExactDrops).
-				WithHint("Finish the upgrade, or drop the extension first.")
-		}
 		what := depend.Describe(a.cat(), a.env.SearchPath, e.From)
 		a.cascades = append(a.cascades, what)
 		if r, ok := a.cat().ByOID(e.From.OID); ok && r.Temp {

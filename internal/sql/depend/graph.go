@@ -238,7 +238,12 @@ func (g *Graph) Closure(targets []Object) *Closure {
 			return
 		}
 		visited[o], reached = true, append(reached, o)
+		// An extension's members are compiled in, so what uses them outlives the extension's schema.
+		keepsUsers := o.Kind == Extension && c.causes[o].To.Kind == Schema
 		for _, e := range g.Dependents(o) {
+			if keepsUsers && e.Mode == Normal {
+				continue
+			}
 			if r, ok := g.cat.ByOID(e.From.OID); ok && e.From.Kind == Column && r.View != "" && e.Mode == Normal {
 				e.From = e.From.Definition() // a view cannot lose a column
 			}
