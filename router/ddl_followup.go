@@ -17,10 +17,10 @@ func (d *definition) runFollowUp(ctx context.Context) (string, error) {
 	if d.change.Then == nil {
 		return d.change.Tag, nil
 	}
-	d.t.EndStatement(nil) // a retry of the DML must not undo the DDL
 	if err := d.announceBackfill(ctx, true); err != nil {
 		return "", err
 	}
+	d.t.EndStatement(nil) // a retry of the DML must undo neither the DDL nor the announcement
 	res, err := d.queryFollowUp(ctx)
 	if err != nil {
 		return "", clientError(err)
@@ -50,6 +50,9 @@ func (d *definition) queryFollowUp(ctx context.Context) (*exec.Result, error) {
 		}
 		then := *d.env
 		then.Follows = exec.FollowsNewest // all existing rows, as the DDL saw them
+		if q.Nests && q.Volatile {
+			then.Nested = &exec.Nesting{} // nothing here can undo a routine's writes, so no attempt may follow one
+		}
 		res, err := d.t.Query(ctx, q, &then)
 		undone := session.WantsReplan(err) && then.Nested.Repeatable()
 		if !undone || plans == followUpPlans {
