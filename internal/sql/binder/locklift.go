@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
 )
 
 // lockLifter moves the locks of views and subqueries in FROM up into the query that reads them. They then come after
@@ -145,4 +146,33 @@ func lockOnDemand(n ir.Node) (found bool) {
 		found = lockOnDemand(in) || found
 	}
 	return found
+}
+
+// readsAll reports whether a LIMIT lets all rows of its input pass, since that has one of its own which is no greater.
+func readsAll(limit *ir.Limit, n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Limit:
+		return len(n.Ties) == 0 && isAtMost(n.Count, limit.Count)
+	case *ir.CTEScan:
+		return readsAll(limit, n.CTE.Plan)
+	case *ir.Project, *ir.Filter, *ir.Barrier:
+		return readsAll(limit, n.Inputs()[0])
+	}
+	return false
+}
+
+// isAtMost reports whether a row count is known not to exceed another.
+func isAtMost(a, b ir.Expr) bool {
+	switch a := a.(type) {
+	case *ir.Const:
+		b, ok := b.(*ir.Const)
+		return ok && a.Value.AsInt() <= b.Value.AsInt()
+	case *ir.Param:
+		b, ok := b.(*ir.Param)
+		return ok && *a == *b
+	case *ir.Cast:
+		b, ok := b.(*ir.Cast)
+		return ok && a.Arg.Type().OID == types.Int4OID && b.Arg.Type().OID == types.Int4OID && isAtMost(a.Arg, b.Arg)
+	}
+	return false
 }

@@ -101,7 +101,7 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 	}
 	if rowForRow := !grouped && !q.Distinct && len(on)+len(k.windows)+len(k.sets) == 0; rowForRow {
 		lifter := lockLifter{outer: len(q.Locking) > 0, written: q.Limit != nil && len(q.OrderBy) == 0}
-		if node, locks, targets = lifter.liftInto(node, locks, targets); lifter.written {
+		if node, locks, targets = lifter.liftInto(node, locks, targets); lifter.written && !readsAll(limit, node) {
 			lockOnDemand(node)
 		}
 	}
