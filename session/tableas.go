@@ -2,10 +2,12 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -144,7 +146,7 @@ func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.Column
 		if err != nil {
 			return nil, err
 		}
-		if d := binder.ResultDomain(c.Table, c.Num, c.Domain, env); d != nil && d.Type.OID == c.Type.OID {
+		if d := binder.ResultDomain(c.Table, c.Num, c.Domain, env); d != nil && d.Type.OID == c.Type.OID && fits(cat, d, q, c) {
 			t = sql.TypeName{Name: sql.Name{d.Schema, d.Name}, At: -1}
 		}
 		out[i] = sql.ColumnDef{Name: name, Type: t, At: -1}
@@ -153,6 +155,26 @@ func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.Column
 		}
 	}
 	return out, nil
+}
+
+// fits reports whether a domain takes the values of a result column. A join, a subquery or a strict function can give NULL
+// for one that is NOT NULL. PostgreSQL stores that unchecked; here the column has the base type.
+func fits(cat *catalog.Catalog, d *catalog.Domain, q *plan.Query, c plan.ResultColumn) bool {
+	if !slices.ContainsFunc(cat.DomainChain(d.OID), func(d *catalog.Domain) bool { return d.NotNull }) {
+		return true
+	}
+	rel, ok := cat.ByOID(c.Table)
+	copies := ok && rel.Kind == catalog.KindTable
+	ir.EachNode(q.Root, func(n ir.Node) bool {
+		switch n := n.(type) {
+		case *ir.Join:
+			copies = copies && n.Kind == ir.InnerJoin
+		case *ir.Aggregate:
+			copies = copies && len(n.Sets) == 0
+		}
+		return copies
+	})
+	return copies
 }
 
 // typeNameOf writes a type as the parser would have read it.
