@@ -204,9 +204,13 @@ func (env *Env) openChange(n ir.Node) (Rows, error) {
 				return sliceRows(nil), errors.Join(err, rows.Close())
 			}
 		}
+		ordered, err := w.inOrder(env, rows.Batches())
+		if err != nil {
+			return nil, errors.Join(err, rows.Close())
+		}
 		defer env.Writers.enter(&w)()
-		err = eachBatch(ctx, rows.Batches(), func(batch []types.Row) error { return env.changeBatch(ctx, w, batch, out) })
-		return out.rows.Batches(), errors.Join(err, rows.Close())
+		err = eachBatch(ctx, ordered, func(batch []types.Row) error { return env.changeBatch(ctx, w, batch, out) })
+		return out.rows.Batches(), errors.Join(err, ordered.Close())
 	}}, nil
 }
 

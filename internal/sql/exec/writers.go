@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"context"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -103,4 +104,39 @@ func (w *writer) checkUnchanged(row types.Row) error {
 	}
 	return types.Errorf("27000", "tuple to be %s was already modified by an operation triggered by the current command", w.action).
 		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
+}
+
+// inOrder returns the locked rows in the order in which they are changed. Whether a trigger overtakes the statement depends
+// on it, so the rows of shards are sorted by their key, as one node stores them.
+func (w *writer) inOrder(env *Env, rows Rows) (Rows, error) {
+	if !w.single || w.merges || w.leaves != nil || env.Nested == nil || w.table.Kind != catalog.KindTable || !hasOrderOfShards(w.source) {
+		return rows, nil
+	}
+	n, columns := &ir.Sort{Input: w.source}, w.source.Cols()
+	for _, i := range w.keyPositions() {
+		n.Keys = append(n.Keys, ir.SortKey{Expr: &ir.Column{Index: i, Typ: columns[i].Type}})
+	}
+	s, err := env.sorter(n.Keys)
+	if err != nil {
+		return nil, err
+	}
+	all := env.newSorting(s)
+	return &deferred{inputs: []Rows{rows}, also: all.close, start: func(ctx context.Context) (Rows, error) {
+		return env.sortRows(ctx, n, all, &cursor{rows: rows})
+	}}, nil
+}
+
+// hasOrderOfShards reports whether a plan gathers rows without a join, by which a statement could ask for an order.
+func hasOrderOfShards(plan ir.Node) bool {
+	gathers, joins := false, false
+	ir.EachNode(plan, func(n ir.Node) bool {
+		switch n.(type) {
+		case *ir.Gather:
+			gathers = true
+		case *ir.Join:
+			joins = true
+		}
+		return !joins
+	})
+	return gathers && !joins
 }

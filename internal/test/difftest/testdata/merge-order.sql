@@ -62,3 +62,10 @@ TABLE part;
 CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE item SET n = -1 WHERE id = 600; RETURN OLD; END $$;
 CREATE TRIGGER touch BEFORE DELETE ON item FOR EACH ROW EXECUTE FUNCTION touch();
 DELETE FROM item WHERE id > 590;
+
+-- A trigger changes only rows whose turn has passed, on whichever shards they are.
+CREATE TABLE tree (id int PRIMARY KEY, parent int, children int);
+INSERT INTO tree SELECT i, i / 2, 2 FROM generate_series(1, 20) i;
+CREATE FUNCTION leave() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE tree SET children = children - 1 WHERE id = OLD.parent; RETURN OLD; END $$;
+CREATE TRIGGER leave BEFORE DELETE ON tree FOR EACH ROW EXECUTE FUNCTION leave();
+DELETE FROM tree;
