@@ -39,8 +39,8 @@ type CopyInput interface {
 
 // Await implements CopyInput.
 func (r *copyReader) Await(patience time.Duration) bool {
-	for len(r.left) == 0 && r.err == nil {
-		if !r.conn.awaitPiece(patience) {
+	for began := time.Now(); len(r.left) == 0 && r.err == nil; {
+		if !r.conn.awaitPiece(patience - time.Since(began)) {
 			return false
 		}
 		r.left, r.err = r.conn.receiveCopy()

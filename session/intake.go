@@ -145,7 +145,14 @@ func (c *chargedCopy) Read(b []byte) (int, error) {
 	if c.failed != nil {
 		return 0, c.failed
 	}
-	if need := max(copyCost, admission.ByteCost*(read-c.rowStart)); read-c.free > copyFreeBytes && need > c.charged {
+	var need int64
+	if begun := read - c.rowStart; begun > copyFreeBytes { // also across pauses
+		need = admission.ByteCost * begun
+	}
+	if read-c.free > copyFreeBytes {
+		need = max(need, copyCost)
+	}
+	if need > c.charged {
 		if c.charged > 0 {
 			need += copyBatchBytes // so that a long row asks seldom
 		}

@@ -463,3 +463,25 @@ func TestPausedCopyReturnsItsMemory(t *testing.T) {
 		}
 	}
 }
+
+// TestSlowLongRowIsCharged sends one row in pieces that are each free of charge, with pauses between them.
+func TestSlowLongRowIsCharged(t *testing.T) {
+	m, gate := newMemory(), admission.NewGate(admission.Options{Running: 16 << 20, Ceiling: 32 << 20, Buffers: 1 << 20, Kept: 1 << 20})
+	s := tight{t, gate, serveHost(t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return m, nil }, Admission: gate}))}
+	conn := s.connect()
+	lastValue(t.Context(), conn, "CREATE TABLE t (id int PRIMARY KEY, line text)")
+	send := func(message pgproto3.FrontendMessage) {
+		conn.PgConn().Frontend().Send(message)
+		if err := conn.PgConn().Frontend().Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const pieces, pieceBytes = 4, 100_000
+	send(&pgproto3.Query{String: "COPY t FROM STDIN"})
+	send(&pgproto3.CopyData{Data: []byte("1\t")})
+	for range pieces {
+		send(&pgproto3.CopyData{Data: []byte(strings.Repeat("x", pieceBytes))})
+		time.Sleep(400 * time.Millisecond)
+	}
+	s.await("the incomplete row is charged", func(bytes int64, _ int) bool { return bytes >= pieces*pieceBytes })
+}
