@@ -235,6 +235,9 @@ func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, r
 // bulk insert: values that a global unique index enforces are then locked but not checked here, because the router
 // inserts them into that index in the same statement.
 func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row, load bool) error {
+	if ctx.Err() != nil { // index expressions can be slow, and do not see the statement's context
+		return context.Cause(ctx)
+	}
 	entries, err := t.Entries(unit, row)
 	if err != nil {
 		return err
