@@ -264,6 +264,11 @@ func (u databaseUsers) count(ctx context.Context, terminate bool) (n int, silent
 			host.Terminate(i.PID)
 		}
 	}
+	for _, i := range host.Sessions() {
+		if terminate && i.copier && i.DatabaseOID == u.database && i != u.asks { // no user, but it can hold locks
+			host.Terminate(i.PID)
+		}
+	}
 	replies, silent := host.options.Routers.Ask(ctx, routers.Request{Op: routers.Sessions})
 	for _, reply := range replies {
 		for _, other := range reply.Sessions {

@@ -162,17 +162,22 @@ func sameTables(cat *catalog.Catalog, objects *catalogcopy.Objects) bool {
 	})
 }
 
-// drop drops the database of a copy that has ended. With own, the caller knows that; otherwise drop asks its lock.
+// drop drops the database of a copy that has released its lock. With own it waits for that, since the cancelled copy may
+// still be committing the database's creation.
 func (c *Copier) drop(ctx context.Context, name string, own bool) error {
 	control, err := c.Connect(ctx, catalog.Address(catalog.DatabaseOID))
 	if err != nil {
 		return err
 	}
 	defer control.Close()
-	if !own {
-		if ended, err := control.TryLock(ctx, lockKey(name)); !ended || err != nil {
-			return err
-		}
+	ended := true
+	if own {
+		err = control.Lock(ctx, lockKey(name))
+	} else {
+		ended, err = control.TryLock(ctx, lockKey(name))
+	}
+	if !ended || err != nil {
+		return err
 	}
 	return control.Run(ctx, "DROP DATABASE IF EXISTS "+sql.QuoteIdent(name)+" WITH (FORCE)")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -50,5 +51,24 @@ func TestFailedCopyLeavesNothing(t *testing.T) {
 		if left, err := run("heliosdb", "SELECT count(*)::text FROM pg_database WHERE datname LIKE '%copy%'"); left != "0" {
 			t.Errorf("%s: %s databases are left, %v", c.body, left, err)
 		}
+	}
+
+	// A cancel request can miss the statement that loads the rows. The drop of the unfinished copy must then end it.
+	failed := make(chan error, 1)
+	go func() {
+		_, err := run("heliosdb", "CREATE DATABASE copy TEMPLATE model")
+		failed <- err
+	}()
+	var unfinished string
+	for unfinished == "" && len(failed) == 0 {
+		time.Sleep(500 * time.Millisecond)
+		unfinished, _ = run("heliosdb", "SELECT datname::text FROM pg_database WHERE datname LIKE 'helios_copy%'")
+	}
+	drop := "DROP DATABASE " + pgx.Identifier{unfinished}.Sanitize() + " WITH (FORCE)"
+	if _, err := run("heliosdb", "SET statement_timeout = '20s'", drop); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-failed; err == nil {
+		t.Error("the copy has succeeded after its drop")
 	}
 }
