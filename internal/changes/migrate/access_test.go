@@ -37,12 +37,15 @@ func TestLossesNeedTheirFlags(t *testing.T) {
 	want(err, ok)
 	defer other.Close()
 	want(other.from.Run(ctx, `CREATE ROLE helios; CREATE TABLE public.t (id int PRIMARY KEY);
-		CREATE POLICY p ON public.t AS RESTRICTIVE USING (id::money > '1'); REVOKE ALL ON FUNCTION pg_sleep FROM PUBLIC`), ok)
+		CREATE POLICY p ON public.t AS RESTRICTIVE USING (id::money > '1'); REVOKE ALL ON FUNCTION pg_sleep FROM PUBLIC;
+		REVOKE ALL ON LANGUAGE plpgsql FROM PUBLIC`), ok)
 	findings, err := other.Check(ctx, Options{SkipUnsupported: true})
 	want(err, ErrObstacles.Error())
 	want(findings, "error collation sv", "ICU_LOCALE 'sv'", "error role helios", "error CREATE POLICY")
 	want(findings, "error REVOKE ALL ON FUNCTION pg_catalog.pg_sleep", "privileges of a built-in function", "GRANT the privilege again")
+	want(findings, "error REVOKE ALL ON LANGUAGE plpgsql")
 	want(other.from.Run(ctx, `DROP ROLE helios; DROP POLICY p ON public.t; GRANT ALL ON FUNCTION pg_sleep TO PUBLIC; CREATE ROLE app;
+		GRANT ALL ON LANGUAGE plpgsql TO PUBLIC;
 		CREATE FUNCTION public.own(int) RETURNS bool RETURN true; ALTER FUNCTION public.own OWNER TO app; ALTER TABLE public.t ADD CHECK (public.own(id))`), ok)
 	_, err = other.Check(ctx, Options{IgnoreCollation: true})
 	want(err, ok)

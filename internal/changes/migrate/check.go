@@ -163,9 +163,9 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 		case strings.HasPrefix(s.Text, "CREATE TABLE"):
 			failed = append(failed, table)
 			c.add("error", object, err)
-		case c.SkipUnsupported && (!schemacopy.Restricts(s.Tree) || lacksObject(s, err)):
+		case c.SkipUnsupported && (!schemacopy.Restricts(s.Tree) && !isRevoke(s) || lacksObject(s, err)):
 			c.add("warning", "skipped: "+object, err)
-		case isRevoke(s.Tree) && pgclient.Code(err) == "0A000":
+		case isRevoke(s) && pgclient.Code(err) == "0A000":
 			c.add("error", object, fmt.Errorf("%s, so Helios cannot keep this restriction: GRANT the privilege again in PostgreSQL", messageOf(err)))
 		default:
 			c.add("error", object, err)
@@ -174,10 +174,8 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 	return nil
 }
 
-func isRevoke(stmt sql.Statement) bool {
-	grant, ok := stmt.(*sql.Grant)
-	return ok && grant.Revoke
-}
+// isRevoke goes by the text, since Helios has no syntax tree for the privileges of every kind of object.
+func isRevoke(s schemacopy.Statement) bool { return strings.HasPrefix(s.Text, "REVOKE ") }
 
 // lacksObject reports whether an owner or a REVOKE has failed because its object was left out.
 func lacksObject(s schemacopy.Statement, err error) bool {
