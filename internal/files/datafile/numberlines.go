@@ -25,8 +25,8 @@ type numberLines struct {
 	raw           []byte
 }
 
-// unnamedDimsMin is the fewest numbers in a row that pass for a vector if nothing else says so.
-const unnamedDimsMin = 32
+// unnamedDimsMin is the fewest numbers in a row that pass for a vector if nothing else says so. GloVe's shortest have that many.
+const unnamedDimsMin = 25
 
 // word2vecHeader matches the first line of word2vec's and fastText's text: the counts of vectors and dimensions.
 var word2vecHeader = regexp.MustCompile(`^([1-9]\d{0,11}) ([1-9]\d{0,4}) *$`)

@@ -16,6 +16,7 @@ func TestPlainText(t *testing.T) {
 		o          Options
 	}{
 		"glove.txt":     {"the 0.5 -1\n\" 1 2\n. . 3 4\n1990 5 6\n", `word text|e vector| "the"|[0.5,-1]| "\""|[1,2]| ". ."|[3,4]| "1990"|[5,6]|`, wanted},
+		"twitter.txt":   {strings.Repeat("the"+strings.Repeat(" 0.5", 25)+"\n", 2), "word text|embedding vector|", Options{}},
 		"fasttext.vec":  {"2 2\ncat 0.5 1 \n\u0085 2 3 \n", "word text|embedding vector| \"cat\"|[0.5,1]| \"\u0085\"|[2,3]|", Options{}},
 		"truncated.vec": {"3 2\ncat 0.5 1\n", "has 1 vectors, but its first line says 3", Options{}},
 		"ragged.txt":    {"a 0.5 1\nb 1 2 3\nc 1\n", "line 2: the row has 4 fields", wanted},
