@@ -22,6 +22,16 @@ import (
 // Notify stores a batch of notifications with the transaction, on its coordinator shard, so that they add no
 // participant to the commit. It implements session.Notifier.
 func (t *Tx) Notify(ctx context.Context, batch []byte) error {
+	// The commit must be above all acknowledged ones (T7). Shards that are all slow for a moment do not fail it.
+	err := clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) (err error) {
+		if len(m.Shards) > 1 {
+			_, _, err = t.r.snapshot(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return clientError(err)
+	}
 	if len(t.order) > 0 {
 		m, err := t.r.clusterMap()
 		if err != nil {
@@ -43,14 +53,9 @@ func (t *Tx) Notify(ctx context.Context, batch []byte) error {
 	}))
 }
 
-// notifyOn sends the batch to a shard, which then commits above all acknowledged commits (T7).
+// notifyOn sends the batch to a shard, which then commits above all that the router has heard of.
 // Listeners thus receive notifications in commit order, whatever the shards' clocks say.
 func (t *Tx) notifyOn(ctx context.Context, m *cluster.Map, id cluster.ShardID, batch []byte) error {
-	if len(m.Shards) > 1 {
-		if _, _, err := t.r.snapshot(ctx); err != nil {
-			return err
-		}
-	}
 	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newBatch()
 	params := []remote.Param{{Type: types.ByteaOID, Format: remote.Binary, Value: batch}, unsignedParam(t.r.Heard())}
 	w.add(id, remote.Statement{SQL: shardproto.Notify, Params: params}, nil, nil)
