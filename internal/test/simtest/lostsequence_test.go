@@ -28,7 +28,8 @@ func (c *scenario) mustRun(conn *pgconn.PgConn, sql string) {
 func TestHeldInsertsDrawAgain(t *testing.T) {
 	for _, x := range []struct{ name, strategy, insert string }{
 		{"plain", "hash", "INSERT INTO events VALUES (%d)"},
-		{"function", "hash", "SELECT add_event(%d)"},
+		{"function", "hash", "SELECT add_event(id) FROM (VALUES (%d)) v (id) WHERE EXISTS (SELECT FROM pg_class)"},
+		{"relayed function", "hash", "SELECT add_event(%d)"},
 		{"relayed", "auto", "WITH e AS (INSERT INTO events VALUES (%d) RETURNING n) SELECT n FROM e"},
 	} {
 		for _, at := range []struct{ shards, lost int }{{1, 0}, {2, 0}, {2, 1}} {
@@ -36,7 +37,8 @@ func TestHeldInsertsDrawAgain(t *testing.T) {
 				play(t, at.shards, ha.Async, func(c *scenario) {
 					c.run("CREATE TABLE events (id int PRIMARY KEY, n serial) WITH (helios.strategy = '"+x.strategy+"')",
 						"CREATE FUNCTION add_event(id int) RETURNS void LANGUAGE plpgsql AS $$BEGIN INSERT INTO events VALUES (id); END$$")
-					if plan := c.run("EXPLAIN " + fmt.Sprintf(x.insert, 0)); strings.Contains(plan, "Helios Relay") != (x.name == "relayed") {
+					plan := c.run("EXPLAIN " + fmt.Sprintf(x.insert, 0))
+					if strings.Contains(plan, "Helios Relay") != strings.HasPrefix(x.name, "relayed") {
 						c.t.Fatalf("unexpected plan:\n%s", plan)
 					}
 					c.holdInserts(x.insert, c.groups[at.lost])
