@@ -11,11 +11,12 @@ func TestOldestSnapshotNamesItsHolder(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
 	c, report := s.session(), s.session()
-	want := func(holder string) {
+	want := func(holder string) { // a background statement may hold an older one for a moment
 		t.Helper()
-		if o := s.Stats().OldestSnapshot; o.Holder != holder || o.Age < time.Hour {
-			t.Errorf("the oldest snapshot is %+v, want that of %s", o, holder)
-		}
+		eventually(t, "the oldest snapshot to be that of "+holder, func() bool {
+			o := s.Stats().OldestSnapshot
+			return o.Holder == holder && o.Age >= time.Hour
+		})
 	}
 	c.run("CREATE TABLE t (id int PRIMARY KEY)")
 	first := s.Visible()
