@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -21,19 +22,24 @@ const (
 	threeShardsName = "three shards, by hash"
 	replicatedName  = "PostgreSQL with a standby"
 	aloneName       = "PostgreSQL alone"
+	citusName       = "Citus"
 )
 
-// field is the servers of the headline. Helios' two are databases of one cluster, because a second cluster
+// field is the servers that take turns. Helios' two are databases of one cluster, because a second cluster
 // would use processor time during every other server's turns.
 type field struct {
 	oneShard, threeShards *server
-	replicated, alone     *server
+	replicated            *server
+	alone, citus          *server // nil unless they take part
 }
 
-func (f *field) all() []*server { return []*server{f.oneShard, f.threeShards, f.replicated, f.alone} }
+func (f *field) all() []*server {
+	all := []*server{f.oneShard, f.threeShards, f.replicated, f.alone, f.citus}
+	return slices.DeleteFunc(all, func(s *server) bool { return s == nil })
+}
 
 func (f *field) nameOf(s *server) string {
-	return map[*server]string{f.oneShard: oneShardName, f.threeShards: threeShardsName, f.replicated: replicatedName, f.alone: aloneName}[s]
+	return map[*server]string{f.oneShard: oneShardName, f.threeShards: threeShardsName, f.replicated: replicatedName, f.alone: aloneName, f.citus: citusName}[s]
 }
 
 func startField(ctx context.Context, w *world) (f *field, err error) {
@@ -42,9 +48,6 @@ func startField(ctx context.Context, w *world) (f *field, err error) {
 		return nil, err
 	}
 	if f.replicated, err = w.start(ctx, "postgres+standby"); err != nil {
-		return nil, err
-	}
-	if f.alone, err = w.start(ctx, "postgres"); err != nil {
 		return nil, err
 	}
 	cluster := f.threeShards
@@ -76,6 +79,9 @@ func headline(ctx context.Context, w *world, pages []string) error {
 	if err != nil {
 		return err
 	}
+	if f.alone, err = w.start(ctx, "postgres"); err != nil {
+		return err
+	}
 	list := workloads(w.o)
 	if err := execute(ctx, f.replicated.url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
 		if len(pages) > 0 {
@@ -84,31 +90,47 @@ func headline(ctx context.Context, w *world, pages []string) error {
 	} else {
 		list = append(vectorWorkloads(filepath.Join(os.Getenv("HELIOS_DATA"), "glove100")), list...)
 	}
-	var results []result
-	var unsteady []error
-	for _, b := range list {
-		if !w.o.run.MatchString(b.name) {
-			continue
-		}
-		r, err := b.measure(ctx, w.o, f)
-		if err != nil {
-			return fmt.Errorf("%s: %w", b.name, err)
-		}
-		fmt.Print(r.details())
-		if results = append(results, r); !allSteady(r.contenders) {
-			unsteady = append(unsteady, fmt.Errorf("%s: the earlier and the later rounds disagree", b.name))
-		}
+	results, err := f.measure(ctx, w.o, list)
+	if err != nil {
+		return err
 	}
+	unsteady := checkSteady(results)
 	for _, page := range pages {
 		tables := searchTable(results) + "\n" + statementTable(results)
 		if filepath.Base(page) == "README.md" {
 			tables = briefTable(results)
 		}
-		if err := replaceTable(page, tables+"\n"+provenance(w.o, len(unsteady) > 0)); err != nil {
+		if err := replaceTable(page, tables+"\n"+provenance(w.o, unsteady != nil)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(unsteady...)
+	return unsteady
+}
+
+// measure runs the workloads that -run selects, and prints the details of each.
+func (f *field) measure(ctx context.Context, o options, list []benchmark) (results []result, err error) {
+	for _, b := range list {
+		if !o.run.MatchString(b.name) {
+			continue
+		}
+		r, err := b.measure(ctx, o, f)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", b.name, err)
+		}
+		fmt.Print(r.details())
+		results = append(results, r)
+	}
+	return results, nil
+}
+
+// checkSteady returns an error for each workload in which a contender's rounds disagree.
+func checkSteady(results []result) (err error) {
+	for _, r := range results {
+		if !allSteady(r.contenders) {
+			err = errors.Join(err, fmt.Errorf("%s: the earlier and the later rounds disagree", r.name))
+		}
+	}
+	return err
 }
 
 // measure lets the contenders take turns. After each turn all servers finish their background work, so that
@@ -125,7 +147,7 @@ func (b benchmark) measure(ctx context.Context, o options, f *field) (result, er
 		err = settle()
 	}
 	if err == nil && !b.once {
-		err = atRecall(ctx, contenders, func() error { return interleave(ctx, contenders, o.rounds, b.lower, settle) })
+		err = atRecall(ctx, contenders, func() error { return interleave(ctx, contenders, o, b.lower, settle) })
 	}
 	for _, c := range contenders {
 		if err == nil && b.once {

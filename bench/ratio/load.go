@@ -40,7 +40,7 @@ var (
 		if err := table(ctx, s, "branches", "id bigint PRIMARY KEY, balance bigint NOT NULL", branchRows, balance); err != nil {
 			return err
 		}
-		return execute(ctx, s.url, "DROP TABLE IF EXISTS history", "CREATE TABLE history (tid bigint, bid bigint, aid bigint, delta integer, at timestamp)")
+		return create(ctx, s, "history", "tid bigint, bid bigint, aid bigint, delta integer, at timestamp")
 	}}
 	facts = dataset{"facts", func(ctx context.Context, o options, s *server) error {
 		things := o.rows / 10
@@ -88,9 +88,21 @@ func ready(ctx context.Context, o options, s *server, d dataset) error {
 	return nil
 }
 
+// create replaces a table by an empty one, which it spreads if s.shardKeys names it.
+func create(ctx context.Context, s *server, name, columns string) error {
+	statements := []string{"DROP TABLE IF EXISTS " + name, "CREATE TABLE " + name + " (" + columns + ")"}
+	if s.name == citusName {
+		statements = append(statements, fmt.Sprint("SET citus.shard_count = ", citusShards))
+	}
+	if key := s.shardKeys[name]; key != "" {
+		statements = append(statements, fmt.Sprintf("SELECT create_distributed_table('%s', '%s')", name, key))
+	}
+	return execute(ctx, s.url, statements...)
+}
+
 // table makes and fills a table and lets the server settle.
 func table(ctx context.Context, s *server, name, columns string, rows int, line func(dst []byte, n int) []byte) error {
-	if err := execute(ctx, s.url, "DROP TABLE IF EXISTS "+name, "CREATE TABLE "+name+" ("+columns+")"); err != nil {
+	if err := create(ctx, s, name, columns); err != nil {
 		return err
 	}
 	for from := 0; from < rows; from += 100_000 { // pieces, as loaders send them

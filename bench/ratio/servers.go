@@ -29,6 +29,8 @@ type server struct {
 	stop    func() error
 	loaded  map[string]bool // data sets
 
+	shardKeys map[string]string // by table; the server places other tables by its default
+
 	// The clients of the current workload, which stay connected from turn to turn.
 	clients *pgbench
 	conn    *pgx.Conn
@@ -121,7 +123,7 @@ func (w *world) start(ctx context.Context, kind string) (s *server, err error) {
 	switch foreign := cmp.Or(w.o.peer, os.Getenv("HELIOS_BENCH_POSTGRES")); {
 	case !strings.HasPrefix(kind, "postgres"):
 		s, err = startHelios(ctx, w.o, dir, kind)
-	case foreign != "" && !w.o.headline:
+	case foreign != "" && !w.o.headline && !w.o.transactions:
 		s, err = foreignPostgres(ctx, foreign)
 	default:
 		s, err = startPostgres(ctx, w.o, dir, kind == "postgres+standby")

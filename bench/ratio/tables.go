@@ -48,11 +48,19 @@ func figureCell(c *contender) string {
 
 // ratioCell formats the ratio of one of Helios' contenders to the baseline.
 func (r result) ratioCell(c *contender) string {
-	if c.server.pgvector() {
+	if c.server.pgvector() || c.name == citusName {
 		return ""
 	}
-	cell := "**" + significant(r.ratio(c, r.baseline()), 2) + "**"
-	if !c.steady() || !r.baseline().steady() {
+	return r.peerCell(c, r.baseline())
+}
+
+// peerCell formats the ratio of c to a peer, or nothing if the peer is nil.
+func (r result) peerCell(c, peer *contender) string {
+	if peer == nil {
+		return ""
+	}
+	cell := "**" + significant(r.ratio(c, peer), 2) + "**"
+	if !c.steady() || !peer.steady() {
 		cell += unsteadyMark
 	}
 	return cell
@@ -65,7 +73,7 @@ func (r result) details() string {
 	text := r.name + ", " + r.unit + "\n"
 	for _, c := range r.contenders {
 		text += fmt.Sprintf("  %-32s %10s %-10s", c.name, figureCell(c), r.ratioCell(c))
-		if c.operations > 0 {
+		if c.operations > 0 && c.name != citusName { // the processes of its standbys are unknown
 			text += " " + significant(c.cpuMillis(), 3) + " processor ms each;"
 		}
 		if r.isSearch() {
@@ -112,6 +120,16 @@ func briefTable(results []result) string {
 			table += tableRow(r.name, "one shard", figureCell(one), figureCell(r.baseline()), r.ratioCell(one))
 			table += tableRow("", "three shards", figureCell(three), figureCell(r.baseline()), r.ratioCell(three))
 		}
+	}
+	return table
+}
+
+// transactionTable compares one shard with PostgreSQL, and three shards with Citus.
+func transactionTable(results []result) string {
+	table := tableRow("per second", oneShardName, "PostgreSQL", "ratio", "three shards", citusName, "ratio") + "|---|--:|--:|--:|--:|--:|--:|\n"
+	for _, r := range results {
+		one, three, citus := r.named(oneShardName), r.named(threeShardsName), r.named(citusName)
+		table += tableRow(r.name, figureCell(one), figureCell(r.baseline()), r.ratioCell(one), figureCell(three), figureCell(citus), r.peerCell(three, citus))
 	}
 	return table
 }

@@ -39,6 +39,21 @@ func TestTables(t *testing.T) {
 	}
 }
 
+func TestTransactionTable(t *testing.T) {
+	helios := &server{}
+	all := []*contender{
+		{name: oneShardName, server: helios, figures: []float64{800}},
+		{name: threeShardsName, server: helios, figures: []float64{600}},
+		{name: replicatedName, server: &server{name: "postgres+standby"}, figures: []float64{1000}},
+		{name: citusName, server: &server{name: citusName}, figures: []float64{100, 300}},
+	}
+	got := transactionTable([]result{{benchmark{name: "with"}, all}, {benchmark{name: "without"}, all[:3]}})
+	want := "| with | 800 | 1,000 | **0.80** | 600 | 200 † | **3.0** † |\n| without | 800 | 1,000 | **0.80** | 600 |  |  |\n"
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("want the rows\n%sgot\n%s", want, got)
+	}
+}
+
 func TestReplaceTable(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
 	if err := os.WriteFile(page, []byte("a\n"+tableBegin+"old\n"+tableEnd+"z\n"), 0o644); err != nil {

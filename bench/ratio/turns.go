@@ -9,11 +9,10 @@ import (
 )
 
 const (
-	levelGain     = 1.05 // a warm-up turn that gains less on the best before it ends the warm-up
-	warmTurnsMax  = 10
-	disagreement  = 1.15 // between the two halves of a contender's rounds
-	roundsStretch = 3    // times -rounds at most, while the halves disagree
-	tunedRunsMax  = 4    // of all rounds, while a search loses its recall during them
+	levelGain    = 1.05 // a warm-up turn that gains less on the best before it ends the warm-up
+	warmTurnsMax = 10
+	disagreement = 1.15 // between the two halves of a contender's rounds
+	tunedRunsMax = 4    // of all rounds, while a search loses its recall during them
 )
 
 // contender is one server with one way to do a workload. Its connections stay open from turn to turn.
@@ -49,10 +48,10 @@ func warm(lower bool, turn func() (float64, error)) error {
 	return fmt.Errorf("the rate still rises after %d turns", warmTurnsMax)
 }
 
-// interleave warms each contender, and lets them take turns for the given rounds. While one is not steady,
-// all get further rounds, up to a limit. settle waits until all servers have finished their background
+// interleave warms each contender, and lets them take turns for o.rounds. While one is not steady,
+// all get further rounds, up to o.stretch times as many. settle waits until all servers have finished their background
 // work; a turn's processor time includes that wait.
-func interleave(ctx context.Context, contenders []*contender, rounds int, lower bool, settle func() error) error {
+func interleave(ctx context.Context, contenders []*contender, o options, lower bool, settle func() error) error {
 	for _, c := range contenders {
 		if err := warm(lower, func() (float64, error) { return c.turn(ctx) }); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
@@ -61,7 +60,7 @@ func interleave(ctx context.Context, contenders []*contender, rounds int, lower 
 			return err
 		}
 	}
-	for round := 0; round < rounds || round < roundsStretch*rounds && (round%2 == 1 || !allSteady(contenders)); round++ {
+	for round := 0; round < o.rounds || round < o.stretch*o.rounds && (round%2 == 1 || !allSteady(contenders)); round++ {
 		for _, c := range contenders {
 			if err := c.measure(ctx, settle); err != nil {
 				return err

@@ -19,7 +19,7 @@ func scripted(rate func(n int) float64) *contender {
 
 func TestInterleave(t *testing.T) {
 	run := func(all ...*contender) error {
-		return interleave(t.Context(), all, 4, false, func() error { return nil })
+		return interleave(t.Context(), all, options{rounds: 4, stretch: 3}, false, func() error { return nil })
 	}
 
 	cold := scripted(func(n int) float64 { return float64(min(100*(n+1), 400)) })

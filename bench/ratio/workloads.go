@@ -8,14 +8,6 @@ import (
 
 // workloads lists the rows of the headline table, except those that need pgvector.
 func workloads(o options) []benchmark {
-	throughput := func(name string, data dataset, writing bool, clients int, script string) benchmark {
-		return benchmark{
-			name: fmt.Sprintf("%s, %d clients", name, clients), unit: "per second",
-			enter: onEachServer(data, writing, func(ctx context.Context, o options, s *server) (float64, error) {
-				return bench(ctx, o, s, script, clients)
-			}),
-		}
-	}
 	latency := func(name, script string) benchmark {
 		return benchmark{
 			name: name, unit: "ms", lower: true,
@@ -56,6 +48,16 @@ func workloads(o options) []benchmark {
 		latency("20 rows, each with a count in a subquery", "SELECT t.id, (SELECT count(*) FROM facts f WHERE f.thing = t.id) FROM things t ORDER BY t.id LIMIT 20;\n"),
 		latency("aggregate over "+significant(float64(o.rows), 3)+" rows", aggregateQuery),
 		latency("the same rows joined to a tenth as many", joinQuery),
+	}
+}
+
+// throughput is the rate of a pgbench script.
+func throughput(name string, data dataset, writing bool, clients int, script string) benchmark {
+	return benchmark{
+		name: fmt.Sprintf("%s, %d clients", name, clients), unit: "per second",
+		enter: onEachServer(data, writing, func(ctx context.Context, o options, s *server) (float64, error) {
+			return bench(ctx, o, s, script, clients)
+		}),
 	}
 }
 
