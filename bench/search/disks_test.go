@@ -55,8 +55,14 @@ func BenchmarkDisks(b *testing.B) {
 	chart.save(b, "disks.svg")
 }
 
+// diskWork is a workload whose rate should grow with the disks.
+type diskWork struct {
+	name, label string
+	*workload
+}
+
 // diskWorks starts and loads a cluster of primaries, and returns its searches of a tenant and of all rows.
-func diskWorks(b *testing.B, shards int) []scaledWork {
+func diskWorks(b *testing.B, shards int) []diskWork {
 	slow := fmt.Sprintf("BENCH_LIMITS=--device-read-iops=%s:%d", deviceOf(b, os.TempDir()), *iops)
 	cluster := startContainers(b, dirOfPrimaries(b, b.TempDir(), shards), shards, slow)
 	cluster.clients = *clients * shards
@@ -81,7 +87,7 @@ func diskWorks(b *testing.B, shards int) []scaledWork {
 		all.warm(b)
 		cluster.awaitIdle(b)
 	}
-	return []scaledWork{{"tenant", "one tenant", own}, {"all", "all rows", all}}
+	return []diskWork{{"tenant", "one tenant", own}, {"all", "all rows", all}}
 }
 
 var askedShard = regexp.MustCompile(`Shard \d+: requests`)

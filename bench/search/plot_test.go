@@ -36,6 +36,14 @@ func (p *plot) add(label string, at point) {
 	p.lines[i].points = append(p.lines[i].points, point{at.x, at.y / p.lines[i].unit})
 }
 
+// addRatio adds a point to a line that begins at 1 for one shard.
+func (p *plot) addRatio(label string, at point) {
+	if !slices.ContainsFunc(p.lines, func(l line) bool { return l.label == label }) {
+		p.add(label, point{1, 1})
+	}
+	p.add(label, at)
+}
+
 // axis is a list of round numbers at equal distances.
 type axis []float64
 
@@ -56,11 +64,36 @@ func axisOver(values []float64) (ticks axis) {
 
 func (a axis) share(value float64) float64 { return (value - a[0]) / (a[len(a)-1] - a[0]) }
 
-// save writes the plot as SVG if -plots is set.
-func (p *plot) save(b *testing.B, name string) {
+// Sizes of a picture, in pixels.
+const (
+	panelWidth  = 530
+	legendWidth = 270
+)
+
+// save writes the plot as SVG if -plots is set. The plots beside it have the same lines, and share its legend.
+func (p *plot) save(b *testing.B, name string, beside ...*plot) {
 	if *plots == "" || len(p.lines) == 0 {
 		return
 	}
+	right := panelWidth * (1 + len(beside))
+	svg := fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d 360" width="%[1]d" font-family="sans-serif" font-size="15" text-anchor="middle">
+<rect width="%[1]d" height="360" fill="white"/>
+`, right+legendWidth)
+	for i, panel := range append([]*plot{p}, beside...) {
+		svg = fmt.Appendf(svg, `<g transform="translate(%d)">%s</g>`+"\n", i*panelWidth, panel.draw())
+	}
+	for i, l := range p.lines {
+		svg = fmt.Appendf(svg, `<text x="%d" y="%d" fill="%s" text-anchor="start">%s</text>`+"\n", right+5, 32+20*i, colourOf(i), l.label)
+	}
+	check(b, os.WriteFile(filepath.Join(*plots, name), append(svg, "</svg>\n"...), 0o644))
+}
+
+func colourOf(line int) string {
+	return []string{"#0072b2", "#d55e00", "#009e73", "#555555", "#cc79a7", "#e69f00"}[line%6]
+}
+
+// draw returns the SVG elements of the axes and lines.
+func (p *plot) draw() []byte {
 	xs, ys := []float64{}, []float64{0}
 	for _, l := range p.lines {
 		for _, at := range l.points {
@@ -70,9 +103,7 @@ func (p *plot) save(b *testing.B, name string) {
 	across, up := axisOver(xs), axisOver(ys)
 	x := func(value float64) float64 { return 70 + 450*across.share(value) }
 	y := func(value float64) float64 { return 310 - 290*up.share(value) }
-	svg := fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="800" height="360" font-family="sans-serif" font-size="13" text-anchor="middle">
-<rect width="800" height="360" fill="white"/>
-<text x="295" y="350">%s</text><text transform="translate(18 165) rotate(-90)">%s</text>
+	svg := fmt.Appendf(nil, `<text x="295" y="350">%s</text><text transform="translate(18 165) rotate(-90)">%s</text>
 `, p.xLabel, p.yLabel)
 	for _, tick := range across {
 		svg = fmt.Appendf(svg, `<path d="M%.1f 20V310" stroke="#ddd"/><text x="%.1f" y="328">%.6g</text>`+"\n", x(tick), x(tick), tick)
@@ -81,13 +112,12 @@ func (p *plot) save(b *testing.B, name string) {
 		svg = fmt.Appendf(svg, `<path d="M70 %.1fH520" stroke="#ddd"/><text x="64" y="%.1f" text-anchor="end">%.6g</text>`+"\n", y(tick), y(tick)+4, tick)
 	}
 	for i, l := range p.lines {
-		colour, path := []string{"#0072b2", "#d55e00", "#009e73", "#555555", "#cc79a7", "#e69f00"}[i%6], ""
+		colour, path := colourOf(i), ""
 		for _, at := range l.points {
 			path += fmt.Sprintf("%.1f,%.1f ", x(at.x), y(at.y))
 			svg = fmt.Appendf(svg, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`, x(at.x), y(at.y), colour)
 		}
 		svg = fmt.Appendf(svg, `<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>`, path, colour)
-		svg = fmt.Appendf(svg, `<text x="535" y="%d" fill="%s" text-anchor="start">%s</text>`+"\n", 32+20*i, colour, l.label)
 	}
-	check(b, os.WriteFile(filepath.Join(*plots, name), append(svg, "</svg>\n"...), 0o644))
+	return svg
 }
