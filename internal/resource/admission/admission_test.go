@@ -463,3 +463,43 @@ func TestLargeStatementRunsBesideBlockedOnes(t *testing.T) {
 		large.expect(t, "granted")
 	})
 }
+
+// TestLargeStatementOutlastsAStreamOfSmallOnes has clients repeat statements that overlap, and that stand still for a while.
+func TestLargeStatementOutlastsAStreamOfSmallOnes(t *testing.T) {
+	for _, length := range []time.Duration{stallAfter, 3 * standAfter, 30 * standAfter} {
+		synctest.Test(t, func(t *testing.T) {
+			const clients = 4
+			g := NewGate(limits)
+			ctx, stop := context.WithCancel(t.Context())
+			var all sync.WaitGroup
+			defer all.Wait()
+			defer stop()
+			for range clients {
+				all.Go(func() {
+					for ticket := g.NewTicket(nil); ctx.Err() == nil && ticket.Grow(ctx, 25, time.Time{}) == nil; ticket.Release() {
+						time.Sleep(length)
+					}
+				})
+				time.Sleep(length / clients)
+			}
+			large := ask(ctx, g, 280, time.Time{})
+			time.Sleep(5 * length)
+			large.expect(t, "granted")
+		})
+	}
+}
+
+// TestLargeStatementHoldsUpOthersForAWhile has the statement that keeps a large one out end, after another has taken its place.
+func TestLargeStatementHoldsUpOthersForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		first, large := ask(t.Context(), g, 40, time.Now()), ask(t.Context(), g, 280, time.Time{})
+		time.Sleep(time.Hour)
+		ask(t.Context(), g, 40, time.Now()).expect(t, "granted")
+		first.Release()
+		time.Sleep(2 * standAfter)
+		ask(t.Context(), g, 40, time.Time{}).expect(t, "granted")
+		ask(t.Context(), g, 40, time.Time{}).expect(t, "granted")
+		large.expect(t, "waiting")
+	})
+}

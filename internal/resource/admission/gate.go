@@ -130,6 +130,13 @@ type Ticket struct {
 	wanted  int64
 	queued  time.Time
 	granted chan struct{}
+	bypass  bypass
+}
+
+// bypass is what a waiter without locks has learned of the statements that stand still and keep it out.
+type bypass struct {
+	after time.Duration // how long one must stand still before it counts as blocked
+	bytes int64         // of the blocked ones, at the last look
 }
 
 // NewTicket returns an empty ticket. The gate calls evict, which must not block, to end a connection whose silent
@@ -156,6 +163,7 @@ func (t *Ticket) Grow(ctx context.Context, bytes int64, since time.Time) error {
 	if t.age.IsZero() && t.held > 0 { // others may wait for the memory that it has
 		t.age = now
 	}
+	t.bypass = bypass{after: patience(standAfter)}
 	g.mu.queue = append(g.mu.queue, t)
 	g.dispatch(now)
 	queued := t.wanted > 0
@@ -360,7 +368,7 @@ func (g *Gate) fitsBeside(size, others int64) bool {
 
 // dispatch grants what fits in the order of arrival, and then considers an overdraft and an eviction. A ticket that
 // holds memory need not wait for earlier ones, which may be waiting for that memory. Nobody waits behind a ticket without
-// locks that statements which stand still keep out.
+// locks that blocked statements keep out.
 func (g *Gate) dispatch(now time.Time) {
 	if len(g.mu.queue) == 0 {
 		return
@@ -371,13 +379,12 @@ func (g *Gate) dispatch(now time.Time) {
 		own := t.charges(now)
 		size, others, active := own.statements+t.wanted, held.statements-own.statements, held.active-own.active
 		withinLimit := active == 0 || active+size <= UnderStrain(g.o.Running)
-		standing := others - active
 		switch {
 		case (first || t.held > 0) && withinLimit && g.fitsBeside(size, others) && held.all+t.wanted <= g.o.Ceiling:
 			g.mu.moved = now
 			g.grant(t, now)
 			held = g.held(now)
-		case !t.age.IsZero() || g.fitsBeside(size, standing) && standing+size <= g.o.Ceiling:
+		case first && (!t.age.IsZero() || !g.isBlockedOut(t, size, now)):
 			first = false
 		}
 	}
@@ -389,6 +396,29 @@ func (g *Gate) dispatch(now time.Time) {
 	} else if len(g.mu.queue) > 0 {
 		g.evictFor(g.mu.queue[0], now, held.all)
 	}
+}
+
+// isBlockedOut reports whether a waiter's statement of a size cannot run even when all but the blocked ones have ended.
+// A long statement looks like a blocked one, and a stream of those would pass the waiter for ever. So whenever one that
+// seemed blocked goes on, the others must stand still for twice as long.
+func (g *Gate) isBlockedOut(t *Ticket, size int64, now time.Time) bool {
+	blocked := g.standing(t.bypass.after, now)
+	if blocked < t.bypass.bytes {
+		t.bypass.after *= 2
+		blocked = g.standing(t.bypass.after, now)
+	}
+	t.bypass.bytes = blocked
+	return !g.fitsBeside(size, blocked) || blocked+size > g.o.Ceiling
+}
+
+// standing returns the bytes of the statements that have stood still for some time.
+func (g *Gate) standing(atLeast time.Duration, now time.Time) (bytes int64) {
+	for _, h := range g.mu.holders {
+		if now.Sub(time.Unix(0, h.advanced.Load())) >= atLeast {
+			bytes += h.charges(now).statements
+		}
+	}
+	return bytes
 }
 
 // overdrawer returns the waiter that may take from the reserve now, or nil.
