@@ -33,6 +33,9 @@ type stream struct {
 	decoded int // rows so far
 	few     int // rows that the result has at most, if those are less than a batch; else 0
 
+	// part counts the batches until the reader has taken or abandoned them. Once the stream has ended, mu guards it.
+	part readahead.Part
+
 	answered func(tag string) // called when the pipeline has ended, also with an error; may be nil
 
 	mu struct {
@@ -123,8 +126,6 @@ func (s *stream) readRows(once bool) error {
 	batch := make([]types.Row, 0, s.few)
 	slab := make(types.Row, min(s.few, slabRows)*len(s.columns)) // for the next rows
 	size, skipped := 0, 0
-	var part readahead.Part
-	defer part.End()
 	batches := streamAhead + 2 // one is being filled, and the reader has one
 	for s.rows.Next() {
 		raw := s.rows.Raw()
@@ -140,7 +141,7 @@ func (s *stream) readRows(once bool) error {
 			size += len(b)
 		}
 		batch = append(batch, row)
-		if heavy := part.IsFull(size, streamBytes, batches); heavy || len(batch) == streamBatch {
+		if heavy := s.part.IsFull(size, streamBytes, batches); heavy || len(batch) == streamBatch {
 			if heavy {
 				slab = nil // it would keep these rows alive with later ones
 			}
@@ -272,6 +273,9 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 			continue
 		}
 		ended, err, wake := s.mu.ended, s.mu.err, s.changes()
+		if ended {
+			s.part.End()
+		}
 		if ended && err == nil && s.mu.ahead != nil {
 			if s.mu.late == nil {
 				s.mu.late = s.mu.ahead.Read()
@@ -352,6 +356,7 @@ func (s *stream) abandon() {
 	<-s.done
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.part.End()
 	if s.mu.ahead != nil {
 		_ = s.mu.ahead.Close() // a temporary file
 		s.mu.ahead, s.mu.late = nil, nil
