@@ -280,13 +280,18 @@ func (p *Pool) takeIdle(kept bool) (conn *Conn, shared bool) {
 		}
 		shared = p.mu.crowd > 0
 	}
-	for i, conn := range slices.Backward(p.mu.idle) {
-		if conn.shared == shared || others >= p.client.opts.ConnsMax {
-			p.mu.idle = slices.Delete(p.mu.idle, i, i+1)
-			return conn, shared
-		}
+	i := len(p.mu.idle) - 1
+	for i >= 0 && p.mu.idle[i].shared != shared {
+		i--
 	}
-	return nil, shared
+	if i < 0 && shared && others >= p.client.opts.ConnsMax { // few ask for the other kind at once, so theirs may exceed the limit
+		i = len(p.mu.idle) - 1
+	}
+	if i >= 0 {
+		conn = p.mu.idle[i]
+		p.mu.idle = slices.Delete(p.mu.idle, i, i+1)
+	}
+	return conn, shared
 }
 
 // open dials and logs in.

@@ -123,3 +123,34 @@ func TestCrowdEndsWhenItIsKept(t *testing.T) {
 		}
 	})
 }
+
+// TestLoneConnectionBesideAFullPool has more idle connections of a crowd than the pool's size, all newer than the lone one.
+func TestLoneConnectionBesideAFullPool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		n.start(t, "a:1")
+		dialer := &mux.Dialer{Connect: n.dial}
+		t.Cleanup(dialer.Wait)
+		const size = 2 * crowdFrom
+		pool := newTestClient(t, n, func(o *Options) { o.DialShared, o.ConnsMax = dialer.Dial, size }).Pool("a:1", "db")
+		var kept []*Conn
+		for range 2 * size {
+			conn, err := pool.GetKept(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			kept = append(kept, conn)
+		}
+		releaseAll(kept)
+		for range 3 {
+			lone := get(t, pool)
+			if lone.shared {
+				t.Error("a lone connection is shared with the crowd")
+			}
+			lone.Release()
+		}
+		if open := pool.Status().Open; open > size {
+			t.Errorf("%d connections are open", open)
+		}
+	})
+}
