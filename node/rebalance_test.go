@@ -133,6 +133,21 @@ func TestHotKeysCountEveryRead(t *testing.T) {
 	wantText(t, conn, hot, "org3 org4")
 }
 
+func TestHotKeysLeaveOutDroppedTables(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(1)
+	mustExec(t, conn, "CREATE DATABASE shop")
+	shop := inDatabase(t, conn, "shop")
+	mustExec(t, shop, "CREATE TABLE orders (id int PRIMARY KEY) WITH (helios.shard_key = 'id')")
+	for range 600 {
+		mustExec(t, shop, "SELECT id FROM orders WHERE id = 1")
+	}
+	const tables = "SELECT coalesce(string_agg(DISTINCT table_name, ' '), 'none') FROM helios.hot_keys()"
+	wantText(t, conn, tables, "orders")
+	mustExec(t, conn, "DROP DATABASE shop WITH (FORCE)")
+	wantText(t, conn, tables, "none")
+}
+
 func TestRefusedOperations(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)

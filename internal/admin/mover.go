@@ -30,7 +30,7 @@ type Jobs interface {
 	Balancer(context.Context) (reshard.Balancer, error)
 	SetBalancer(context.Context, reshard.Balancer) error
 	Measure(context.Context, reshard.Measure) (reshard.Weights, error)
-	HotKeys(ctx context.Context, limit int) ([]reshard.KeyUsage, error)
+	HotKeys(ctx context.Context) ([]reshard.KeyUsage, error)
 	HeavyKeys(ctx context.Context, rel *catalog.Relation, limit int) ([]reshard.KeyUsage, error)
 }
 

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -114,8 +115,13 @@ func (v *Mover) usageRows(ctx context.Context, _ []types.Value) (rows []types.Ro
 }
 
 func (v *Mover) hotRows(ctx context.Context, _ []types.Value) ([]types.Row, error) {
-	keys, err := v.Jobs.HotKeys(ctx, keysShown)
-	return v.keyRows(keys), err
+	keys, err := v.Jobs.HotKeys(ctx)
+	cat := v.Catalog()
+	keys = slices.DeleteFunc(keys, func(k reshard.KeyUsage) bool {
+		_, exists := cat.ByOID(types.OID(k.Table))
+		return !exists
+	})
+	return v.keyRows(keys[:min(keysShown, len(keys))]), err
 }
 
 func (v *Mover) heavyRows(ctx context.Context, args []types.Value) ([]types.Row, error) {

@@ -57,8 +57,8 @@ func (d *Driver) eachLine(ctx context.Context, query string, parse func(line str
 	return nil
 }
 
-// HotKeys returns the shard keys with the most accesses in the last minute, at most limit.
-func (d *Driver) HotKeys(ctx context.Context, limit int) ([]reshard.KeyUsage, error) {
+// HotKeys returns the sampled shard keys of the last minute, those with the most accesses first. Their tables may be gone.
+func (d *Driver) HotKeys(ctx context.Context) ([]reshard.KeyUsage, error) {
 	counts := map[reshard.KeyUsage]int64{}
 	err := d.eachLine(ctx, "SELECT helios.accesses()", func(line string) error {
 		var k reshard.KeyUsage
@@ -73,7 +73,7 @@ func (d *Driver) HotKeys(ctx context.Context, limit int) ([]reshard.KeyUsage, er
 		k.Count = n
 		keys = append(keys, k)
 	}
-	return top(keys, limit), err
+	return top(keys, len(keys)), err
 }
 
 // HeavyKeys returns the shard keys of a table that have the most rows, at most limit. Each shard scans
