@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -55,9 +56,9 @@ type Conn struct {
 	claim      claim
 	pg         *pgconn.PgConn // has logged in, and sends cancel requests
 	wire       wire
-	kept       bool  // a caller of Pool.GetKept has it
-	shared     bool  // it is of Options.DialShared
-	route      route // nil if the dialler has only one
+	users      *atomic.Int64 // of Pool.users, the count that includes its caller; nil while idle
+	shared     bool          // it is of Options.DialShared
+	route      route         // nil if the dialler has only one
 	status     byte
 	busy       bool // a flight is under way
 	broken     bool

@@ -36,6 +36,9 @@ type Pool struct {
 	cancel context.CancelFunc
 
 	overflow overflow
+	// users counts the callers of GetKept, and the others, that have a connection or are getting one. So a burst is a
+	// crowd before its logins have ended.
+	users struct{ kept, others atomic.Int64 }
 
 	mu struct {
 		sync.Mutex
@@ -43,7 +46,6 @@ type Pool struct {
 		idle     []*Conn // newest last
 		open     int
 		trimming bool      // a timer is set to close surplus idle connections
-		kept     int       // of the connections in use, those of GetKept
 		crowd    int       // so many Gets more prefer shared connections
 		silent   time.Time // when the node last left somebody without an answer; zero since it gave one
 	}
@@ -157,27 +159,27 @@ var errPoolFull = errors.New("the pool is full")
 
 // getWith gets a connection for a slot that was taken.
 func (p *Pool) getWith(ctx context.Context, slots *semaphore.Weighted) (*Conn, error) {
+	users := &p.users.others
+	if slots == p.kept {
+		users = &p.users.kept
+	}
+	users.Add(1)
 	conn, err := p.get(ctx, slots == p.kept)
 	if err != nil {
+		users.Add(-1)
 		slots.Release(1)
 		return nil, err
 	}
-	p.markKept(conn, slots == p.kept)
+	conn.users = users
 	conn.claim.begin(slots)
 	return conn, nil
 }
 
-// markKept notes whether a connection is in use by a caller of GetKept.
-func (p *Pool) markKept(conn *Conn, kept bool) {
-	if conn.kept == kept {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if conn.kept = kept; kept {
-		p.mu.kept++
-	} else {
-		p.mu.kept--
+// endUse stops counting the caller that has had a connection, if one has.
+func (c *Conn) endUse() {
+	if c.users != nil {
+		c.users.Add(-1)
+		c.users = nil
 	}
 }
 
@@ -261,7 +263,7 @@ func (p *Pool) refuseClosed() error {
 	return nil
 }
 
-// With crowdFrom connections in use, shared ones are preferred for the next crowdFor Gets. Fewer have
+// With crowdFrom other users, shared connections are preferred for the next crowdFor Gets. Fewer have
 // nothing to share, and would wake two goroutines more for each message.
 const crowdFrom, crowdFor = 5, 64
 
@@ -270,12 +272,12 @@ const crowdFrom, crowdFor = 5, 64
 func (p *Pool) takeIdle(kept bool) (conn *Conn, shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	mayShare, others := p.client.opts.DialShared != nil, p.mu.open-p.mu.kept
+	mayShare, keepers := p.client.opts.DialShared != nil, int(p.users.kept.Load())
 	p.mu.crowd = max(p.mu.crowd-1, 0)
 	if kept {
-		shared = mayShare && p.mu.kept >= crowdFrom
+		shared = mayShare && keepers > crowdFrom
 	} else {
-		if mayShare && others-len(p.mu.idle) >= crowdFrom {
+		if mayShare && p.users.others.Load() > crowdFrom {
 			p.mu.crowd = crowdFor
 		}
 		shared = p.mu.crowd > 0
@@ -284,7 +286,7 @@ func (p *Pool) takeIdle(kept bool) (conn *Conn, shared bool) {
 	for i >= 0 && p.mu.idle[i].shared != shared {
 		i--
 	}
-	if i < 0 && shared && others >= p.client.opts.ConnsMax { // few ask for the other kind at once, so theirs may exceed the limit
+	if i < 0 && shared && p.mu.open-keepers >= p.client.opts.ConnsMax { // few ask for the other kind at once, so theirs may exceed the limit
 		i = len(p.mu.idle) - 1
 	}
 	if i >= 0 {
@@ -339,7 +341,7 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 // put takes a connection back.
 func (p *Pool) put(conn *Conn) {
 	defer p.overflow.free(conn.claim.end())
-	p.markKept(conn, false)
+	conn.endUse()
 	if conn.Broken() {
 		p.discard(conn)
 		p.dropIdle()
@@ -419,7 +421,7 @@ func (p *Pool) dropIdle() {
 
 // discard closes a connection in the background; wait waits for it.
 func (p *Pool) discard(conn *Conn) {
-	p.markKept(conn, false)
+	conn.endUse()
 	p.mu.Lock()
 	p.mu.open--
 	p.mu.Unlock()

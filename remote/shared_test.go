@@ -2,6 +2,9 @@ package remote
 
 import (
 	"context"
+	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -99,8 +102,8 @@ func TestKeptConnectionsAreACrowdOfTheirOwn(t *testing.T) {
 			t.Error("a lone connection is shared with the kept ones")
 		}
 		kept[0].Discard()
-		if releaseAll(append(kept[1:], other)); pool.mu.kept != 0 {
-			t.Errorf("%d connections still count as kept", pool.mu.kept)
+		if releaseAll(append(kept[1:], other)); pool.users.kept.Load() != 0 {
+			t.Errorf("%d connections still count as kept", pool.users.kept.Load())
 		}
 	})
 }
@@ -153,4 +156,44 @@ func TestLoneConnectionBesideAFullPool(t *testing.T) {
 			t.Errorf("%d connections are open", open)
 		}
 	})
+}
+
+// TestBurstIsACrowd has callers ask at once, so that no login ends before the last begins.
+func TestBurstIsACrowd(t *testing.T) {
+	for name, ask := range map[string]func(*Pool, context.Context) (*Conn, error){"Get": (*Pool).Get, "GetKept": (*Pool).GetKept} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			n.start(t, "a:1")
+			dialer := &mux.Dialer{Connect: n.dial}
+			t.Cleanup(dialer.Wait)
+			const callers = 3 * crowdFrom
+			var plain atomic.Int64
+			begin := make(chan struct{})
+			pool := newTestClient(t, n, func(o *Options) {
+				o.DialShared, o.ConnsMax = dialer.Dial, callers
+				o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+					plain.Add(1)
+					<-begin
+					return n.dial(ctx, addr)
+				}
+			}).Pool("a:1", "db")
+			conns := make([]*Conn, callers)
+			var all sync.WaitGroup
+			for i := range conns {
+				all.Go(func() {
+					var err error
+					if conns[i], err = ask(pool, t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+				synctest.Wait()
+			}
+			close(begin)
+			all.Wait()
+			if plain.Load() != crowdFrom {
+				t.Errorf("%s: %d callers have dialled a connection of their own, want %d", name, plain.Load(), crowdFrom)
+			}
+			releaseAll(conns)
+		})
+	}
 }
