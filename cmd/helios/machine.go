@@ -45,11 +45,11 @@ func (p *pressure) turns() *admission.Turns {
 	}})
 }
 
-// hadLongTurns reports whether statements have queued since the last call, and were so long that another tenant's should
-// not wait for their end. Spare threads then let it start at once; with short statements they cost too much.
-func (p *pressure) hadLongTurns(l load, passed time.Duration) bool {
+// recentTurns reports whether statements have queued since the last call, and whether they were so long that another tenant's
+// should not wait for their end. Spare threads then let it start at once; with short statements they cost too much.
+func (p *pressure) recentTurns(l load, passed time.Duration) (queued, long bool) {
 	turns := p.queuedTurns.Swap(0)
-	return turns > 0 && l.own*float64(passed)/float64(turns) >= float64(longTurn)
+	return turns > 0, turns > 0 && l.own*float64(passed)/float64(turns) >= float64(longTurn)
 }
 
 // watchMachine looks how the processors are used, until stop is called. Unless GOMAXPROCS is set, it also chooses the
@@ -77,7 +77,8 @@ func watchMachine() (_ *pressure, stop func()) {
 	}
 	look := func(passed time.Duration) {
 		l, ok := meter.read(passed, ownTime())
-		l.lone, l.bulk = socket.MetLone(), current.hadLongTurns(l, passed)
+		l.lone = socket.MetLone()
+		l.queued, l.bulk = current.recentTurns(l, passed)
 		if ok || share.state == spareThreads {
 			follow(l)
 		}
@@ -126,6 +127,7 @@ type load struct {
 	own    float64       // processors that this process kept busy
 	late   time.Duration // who slept meanwhile woke up so much too late
 	lone   bool          // one client has had the process to itself
+	queued bool          // statements have waited for turns
 	bulk   bool          // it runs work behind which short statements would wait for Go's preemption
 }
 
@@ -168,7 +170,7 @@ func (s *processorShare) follow(l load) threadState {
 	switch {
 	case s.bulk > 0:
 		s.state = spareThreads
-	case l.bulk, l.own >= ownMost*float64(s.half), halved && l.late > lateMost: // it needs more
+	case l.bulk, l.queued, l.own >= ownMost*float64(s.half), halved && l.late > lateMost: // it needs more
 		s.state, s.rest = allProcessors, restLoads
 	case l.others < othersDown, l.lone, s.state == spareThreads:
 		s.state = allProcessors

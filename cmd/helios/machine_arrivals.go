@@ -23,13 +23,12 @@ const (
 // The kernel likewise lets a thread finish its time slice, while a router on the same machine holds another tenant's request.
 // So the statement also offers its processor to other threads.
 type arrivals struct {
-	nextYield atomic.Int64 // in Unix nanoseconds
+	yields, polls allowance
 
 	mu struct {
 		sync.Mutex
 		polled chan struct{} // nil unless a poll is awaited
 		last   time.Time     // the end of the last poll
-		took   time.Duration // its length
 	}
 }
 
@@ -38,8 +37,7 @@ func (a *arrivals) admit(slots int, queued bool) {
 	pause, began := pollPauseFree, time.Now()
 	if queued {
 		pause = pollPauseQueued
-		a.yield(began)
-		began = time.Now()
+		began = a.yield(began)
 	}
 	a.mu.Lock()
 	if polled := a.mu.polled; polled != nil {
@@ -48,7 +46,7 @@ func (a *arrivals) admit(slots int, queued bool) {
 		runtime.Gosched() // behind those whom the poll has woken
 		return
 	}
-	if began.Sub(a.mu.last) < max(pause, 2*a.mu.took) { // other work may keep the processors from polling
+	if began.Sub(a.mu.last) < pause || a.polls.isSpent(began) {
 		a.mu.Unlock()
 		return
 	}
@@ -61,26 +59,43 @@ func (a *arrivals) admit(slots int, queued bool) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.polled, a.mu.last, a.mu.took = nil, time.Now(), time.Since(began)
+	a.mu.polled, a.mu.last = nil, time.Now()
+	a.polls.charge(began, a.mu.last, longPollShare)
 	close(polled)
 }
 
-// A yield that lasts longYield has gone to a process that keeps computing, and not to one that passes a request on. Such
-// yields may take one part in longYieldShare of the time, averaged over longYieldWindow.
-const (
-	longYield       = time.Millisecond
-	longYieldShare  = 2
-	longYieldWindow = 200 * time.Millisecond
-)
-
-// yield offers the processor to other threads, unless they have lately kept it for long.
-func (a *arrivals) yield(now time.Time) {
-	if now.UnixNano() < a.nextYield.Load() {
-		return
+// yield offers the processor to other threads, unless they have lately kept it for long. It returns the time afterwards.
+func (a *arrivals) yield(began time.Time) time.Time {
+	if a.yields.isSpent(began) {
+		return began
 	}
 	yieldProcessor()
-	if took := time.Since(now); took >= longYield {
-		a.nextYield.Store(max(a.nextYield.Load(), now.Add(-longYieldWindow).UnixNano()) + int64(longYieldShare*min(took, longYieldWindow)))
+	ended := time.Now()
+	a.yields.charge(began, ended, longYieldShare)
+	return ended
+}
+
+// A yield or poll that lasts longWait has given way to work that keeps computing, and not only to requests that are
+// passed on. Such waits may take one part in their share of the time, averaged over longWaitWindow.
+const (
+	longWait                      = time.Millisecond
+	longWaitWindow                = 200 * time.Millisecond
+	longYieldShare, longPollShare = 2, 3
+)
+
+// allowance bounds the time that turns lose to one kind of long wait. A single one must not stop the next waits: requests
+// would pile up meanwhile, and make the next wait long too. The zero value has nothing spent.
+type allowance struct {
+	spentUntil atomic.Int64 // in Unix nanoseconds
+}
+
+func (a *allowance) isSpent(now time.Time) bool { return now.UnixNano() < a.spentUntil.Load() }
+
+// charge records a wait. Of concurrent charges, one may be lost.
+func (a *allowance) charge(began, ended time.Time, share time.Duration) {
+	if took := ended.Sub(began); took >= longWait {
+		from := max(a.spentUntil.Load(), began.Add(-longWaitWindow).UnixNano())
+		a.spentUntil.Store(from + int64(share*min(took, longWaitWindow)))
 	}
 }
 

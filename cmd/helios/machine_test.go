@@ -42,6 +42,9 @@ func TestProcessorShare(t *testing.T) {
 		{"it runs bulk work", load{bulk: true}, 1, false},
 		{"which is remembered too", shared, 9, false},
 		{"until it has ended", shared, 1, true},
+		{"tenants wait for turns", load{others: 0.5, own: 1, queued: true}, 20, false},
+		{"and did a moment ago", shared, 9, false},
+		{"but no longer", shared, 1, true},
 		{"its goroutines wait", load{others: 0.7, own: 1, late: 15 * time.Millisecond}, 1, false},
 	} {
 		for range step.times {
@@ -149,5 +152,24 @@ func TestAwaitPollLeavesItsPipeEmpty(t *testing.T) {
 	}
 	if n, err := pollPipe.r.Read(got[:]); n != 1 || got[0] != 1 || err != nil {
 		t.Errorf("read %v: %v", got[:n], err)
+	}
+}
+
+func TestAllowanceBoundsOnlyLastingWaits(t *testing.T) {
+	const wait, turn = 10 * time.Millisecond, 300 * time.Microsecond
+	var a allowance
+	began := time.Now()
+	if a.charge(began, began.Add(wait), longPollShare); a.isSpent(began.Add(wait)) {
+		t.Error("one long wait stops the next")
+	}
+	now, waited := began.Add(wait), wait
+	for ; now.Sub(began) < time.Minute; now = now.Add(turn) {
+		if !a.isSpent(now) {
+			a.charge(now, now.Add(wait), longPollShare)
+			now, waited = now.Add(wait), waited+wait
+		}
+	}
+	if share := float64(waited) / float64(now.Sub(began)) * longPollShare; share < 0.99 || share > 1.01 {
+		t.Errorf("long waits take %.2f times their share", share)
 	}
 }
