@@ -71,6 +71,17 @@ func loadFlooded(b *testing.B, conn *pgx.Conn) {
 		"CREATE INDEX ON flooded USING hnsw (v vector_l2_ops)", "ANALYZE flooded")
 }
 
+// floodQueries returns encoded vectors. They are made beforehand, since the client's garbage collections delay the quiet tenant too.
+func floodQueries() [][]byte {
+	queries := make([][]byte, *dims)
+	for n := range queries {
+		query := make([]float32, *dims)
+		query[n], query[n*7%*dims] = 1, -1
+		queries[n] = encodeVector(query)
+	}
+	return queries
+}
+
 // floodResult is what the phases of one kind have measured.
 type floodResult struct {
 	quiet    []time.Duration
@@ -89,12 +100,11 @@ func (r *floodResult) percentile(p int) float64 {
 // measure adds a phase in which the noisy connections search without a pause.
 func (r *floodResult) measure(b *testing.B, quiet *pgx.Conn, noisy []*pgx.Conn) {
 	var searches atomic.Int64
+	queries := floodQueries()
 	search := func(conn *pgx.Conn, tenant int) {
-		n := int(searches.Add(1))
-		query := make([]float32, *dims)
-		query[n%*dims], query[n*7%*dims] = 1, -1
+		query := queries[int(searches.Add(1))%len(queries)]
 		const text = "SELECT id FROM flooded WHERE tenant = $1 ORDER BY v <-> $2 LIMIT 10"
-		if err := conn.PgConn().ExecParams(b.Context(), text, [][]byte{encodeInt(tenant), encodeVector(query)}, nil, []int16{1}, nil).Read().Err; err != nil {
+		if err := conn.PgConn().ExecParams(b.Context(), text, [][]byte{encodeInt(tenant), query}, nil, []int16{1}, nil).Read().Err; err != nil {
 			b.Error(err)
 		}
 	}
