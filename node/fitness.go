@@ -175,7 +175,7 @@ func (f *fitness) admitPromotion(ctx context.Context) error {
 // what base backups no longer need.
 func (f *fitness) run(ctx context.Context) {
 	m, reported := f.m, ""
-	for retry.Sleep(ctx, fitnessEvery) == nil {
+	for retry.Tick(ctx, fitnessEvery) == nil {
 		if err := m.shard.Stores.Checkpoints.Expire(m.shard.Cramped()); err != nil {
 			m.log.Warn("could not delete the checkpoint of a base backup", "err", err)
 		}

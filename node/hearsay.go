@@ -28,7 +28,7 @@ const hearsayEvery = time.Second
 
 // run works until ctx ends.
 func (h hearsay) run(ctx context.Context) {
-	for retry.Sleep(ctx, hearsayEvery) == nil {
+	for retry.Tick(ctx, hearsayEvery) == nil {
 		limited, cancel := context.WithTimeout(ctx, checkLimit)
 		_, err := h.store.Get(limited, protocol.Key)
 		if cancel(); err != nil && ctx.Err() == nil {

@@ -134,7 +134,7 @@ func (w *wires) heard(addr string, asked time.Time, answers bool, hold time.Dura
 // guard asks the nodes that somebody waits for whether they are there, until ctx ends. Each has as
 // long as a login may take, and what it answers does not matter.
 func (w *wires) guard(ctx context.Context, ask func(ctx context.Context, addr string) error, hold time.Duration) {
-	for retry.Sleep(ctx, checkEvery) == nil {
+	for retry.Tick(ctx, checkEvery) == nil {
 		var checks sync.WaitGroup
 		for _, addr := range w.awaited() {
 			checks.Go(func() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -61,11 +62,9 @@ func (f *finisher) stop() {
 // run flushes the finished decisions once a second, and once more at shutdown. On each tick it also refreshes
 // the catalog and renews the snapshot holds.
 func (f *finisher) run(r *Router) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-time.After(retry.UntilTick(time.Second)):
 			f.flush(r)
 			r.pollCatalog()
 			r.holdSnapshots()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // lockWaitTick is how often LogLockWaits looks at the sessions.
@@ -19,15 +21,8 @@ type lockWait struct {
 // LogLockWaits implements log_lock_waits until ctx ends. It logs each wait once, and asks the
 // shards for their locks only while a statement has run for longer than deadlock_timeout.
 func (h *Host) LogLockWaits(ctx context.Context) {
-	tick := time.NewTicker(lockWaitTick)
-	defer tick.Stop()
 	logged := map[lockWait]*Info{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for retry.Tick(ctx, lockWaitTick) == nil {
 		slow := h.slowSessions()
 		for w, info := range logged {
 			if slow[w.pid] != info {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/wal"
@@ -128,15 +129,8 @@ func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timest
 // runMaintenance is the maintenance goroutine's loop. Each second, a primary logs a heartbeat if needed and
 // recovers abandoned distributed transactions, and every node releases log that is no longer needed.
 func (s *Shard) runMaintenance() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	var released wal.LSN // the end of the log at the last release
-	for {
-		select {
-		case <-tick.C:
-		case <-s.ctx.Done():
-			return
-		}
+	for retry.Tick(s.ctx, time.Second) == nil {
 		if s.pipeline.Serving() == nil {
 			if s.opts.OnFlush == nil { // otherwise replication sends heartbeats
 				s.heartbeat()

@@ -1,5 +1,5 @@
-// Package retry provides the pauses between attempts: a sleep that a context can interrupt, and
-// exponential backoff.
+// Package retry provides the pauses between attempts: a sleep that a context can interrupt,
+// exponential backoff, and ticks for periodic work.
 package retry
 
 import (
@@ -37,3 +37,17 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return context.Cause(ctx)
 	}
 }
+
+// UntilTick returns the time until the wall clock shows the next multiple of period. Periodic work that waits for
+// that shares its wake-ups, each of which costs an idle process more than most such work. A multiple that is very
+// near is skipped, because a timer may fire slightly early by the wall clock.
+func UntilTick(period time.Duration) time.Duration {
+	left := period - time.Duration(time.Now().UnixNano())%period
+	if left < period/16 {
+		left += period
+	}
+	return left
+}
+
+// Tick is Sleep for UntilTick(period). The first pause of a loop may be much shorter than period.
+func Tick(ctx context.Context, period time.Duration) error { return Sleep(ctx, UntilTick(period)) }

@@ -48,3 +48,19 @@ func TestSleep(t *testing.T) {
 		}
 	})
 }
+
+func TestTickEndsAtAMultiple(t *testing.T) {
+	for _, c := range []struct{ from, until time.Duration }{
+		{0, time.Second},
+		{700 * time.Millisecond, time.Second},
+		{999 * time.Millisecond, 2 * time.Second}, // as after a timer that fired early
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			midnight := time.Now()
+			time.Sleep(c.from)
+			if err := Tick(t.Context(), time.Second); err != nil || time.Since(midnight) != c.until {
+				t.Errorf("a tick from %v returned %v at %v, want %v", c.from, err, time.Since(midnight), c.until)
+			}
+		})
+	}
+}

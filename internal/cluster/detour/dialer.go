@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // Options connects a Dialer to its process.
@@ -73,8 +75,11 @@ func (d *Dialer) SetSilence(silence time.Duration) {
 	}
 }
 
+// Silence returns what SetSilence has set.
+func (d *Dialer) Silence() time.Duration { return time.Duration(d.silence.Load()) }
+
 // step is the unit of all times here: a quarter of the silence.
-func (d *Dialer) step() time.Duration { return time.Duration(d.silence.Load()) / 4 }
+func (d *Dialer) step() time.Duration { return d.Silence() / 4 }
 
 // wary reports whether some member has recently looked for a detour. Links are often cut together, and one commit may
 // need several in turn, so the dialer then suspects a link sooner.
@@ -179,7 +184,7 @@ func (d *Dialer) watch() {
 		case <-d.ctx.Done():
 			return
 		}
-		timer.Reset(d.step())
+		timer.Reset(retry.UntilTick(d.step()))
 	}
 }
 

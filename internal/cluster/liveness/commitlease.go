@@ -137,7 +137,7 @@ type Renewer struct {
 func (r Renewer) Run(ctx context.Context) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
-	for retry.Sleep(ctx, renewEvery) == nil {
+	for retry.Tick(ctx, renewEvery) == nil {
 		for addr := range r.Sessions() {
 			renewals.Go(func() { r.renew(ctx, addr) })
 		}

@@ -89,7 +89,7 @@ func (g *Guard) Start(ctx context.Context, logged int64) {
 // Run follows the machine's clock while it is plausible, and asks the peers while it is not. It returns
 // when ctx ends.
 func (g *Guard) Run(ctx context.Context) {
-	for retry.Sleep(ctx, checkEvery) == nil {
+	for retry.Tick(ctx, checkEvery) == nil {
 		now := g.machine()
 		plausible := now-g.expected() <= Limit.Milliseconds()
 		switch {
