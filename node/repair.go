@@ -23,7 +23,7 @@ type repairHost struct{ f *front }
 func (h repairHost) repairer() *repair.Repairer {
 	f := h.f
 	return repair.New(repair.Options{
-		Store: f.o.store, Logger: f.log, Map: f.current.Load, Catalog: f.router.Catalog,
+		Store: f.o.store, Logger: f.log, Map: f.current.Load, MapChanged: f.current.moved, Catalog: f.router.Catalog,
 		Shards: router.NewRepairs(f.placements()), Nodes: h, Connect: h.connect,
 		Exclusive: func(ctx context.Context, work func(context.Context) error) error {
 			return f.exclusive(ctx, "repair", work)

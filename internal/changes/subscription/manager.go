@@ -45,6 +45,7 @@ type Manager struct {
 }
 
 const (
+	idleEvery  = 500 * time.Millisecond // replaces watchEvery while no subscription is enabled
 	watchEvery = 200 * time.Millisecond
 	retryEvery = 2 * time.Second
 )
@@ -79,7 +80,7 @@ func (m *Manager) current(s subscription) bool {
 // Run runs the appliers until ctx ends. It competes for the lock only while there is one to run.
 // The lock only saves work: two appliers of one subscription would still apply each commit once.
 func (m *Manager) Run(ctx context.Context) {
-	for retry.Sleep(ctx, watchEvery) == nil {
+	for retry.Tick(ctx, idleEvery) == nil {
 		if m.enabled() == nil {
 			continue
 		}

@@ -35,12 +35,14 @@ type Shards interface {
 
 // Options connect a Repairer to its router.
 type Options struct {
-	Store   consensus.Store
-	Logger  *slog.Logger
-	Map     func() *cluster.Map
-	Catalog func() *catalog.Catalog
-	Shards  Shards
-	Nodes   Nodes
+	Store  consensus.Store
+	Logger *slog.Logger
+	Map    func() *cluster.Map
+	// MapChanged returns a channel that is closed when Map has another result.
+	MapChanged func() <-chan struct{}
+	Catalog    func() *catalog.Catalog
+	Shards     Shards
+	Nodes      Nodes
 
 	// Connect opens a session of this router in a database. A role's session has no way to other
 	// privileges than that role's. The role "" is a superuser, whose session refuses user code.
@@ -58,7 +60,7 @@ type Repairer struct {
 func New(o Options) *Repairer { return &Repairer{o} }
 
 const (
-	watchEvery = 100 * time.Millisecond // how often Run looks at the map in memory
+	watchEvery = 100 * time.Millisecond // the pause before a repair, and between looks at the map while one fails
 	retryMost  = 10 * time.Second
 )
 
@@ -67,8 +69,13 @@ const (
 func (r *Repairer) Run(ctx context.Context) {
 	var settled uint64 // the terms under which nothing is pending
 	for backoff := retry.NewBackoff(watchEvery, retryMost); retry.Sleep(ctx, watchEvery) == nil; {
+		changed := r.o.MapChanged()
 		m := r.o.Map()
 		if terms(m) == settled {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
 			continue
 		}
 		err := optional.Step(r.o.Logger, "repair", func() error { return r.repairPending(ctx, m) })

@@ -48,7 +48,7 @@ const autoStreams = 2
 // tick checks the cluster if an interval has passed since the last check and the last job. It starts
 // a job when two consecutive checks have a plan, so that a short burst moves nothing.
 func (b *autoBalancer) tick(ctx context.Context) error {
-	if time.Since(b.polled) < time.Second {
+	if time.Since(b.polled) < idleEvery/2 {
 		return nil
 	}
 	b.polled = time.Now()

@@ -29,6 +29,7 @@ package driver
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -101,6 +102,12 @@ func (d *Driver) Run(ctx context.Context, holder string, ttl time.Duration) {
 // pollJobs runs jobs as they appear, until one fails or ctx ends with the lease.
 func (d *Driver) pollJobs(ctx context.Context) error {
 	balancer := autoBalancer{Driver: d, checked: time.Now()}
+	changed := make(chan struct{}, 1)
+	ctx, cancel := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer cancel()
+	watch.Go(func() { d.watchJobs(ctx, changed) })
 	for {
 		if err := d.runUnfinished(ctx); err != nil {
 			return err
@@ -108,10 +115,27 @@ func (d *Driver) pollJobs(ctx context.Context) error {
 		if err := balancer.tick(ctx); err != nil && ctx.Err() == nil {
 			d.o.Logger.Warn("the balancer could not check the cluster", "err", err)
 		}
-		if retry.Sleep(ctx, 200*time.Millisecond) != nil {
+		select {
+		case <-changed:
+		case <-time.After(retry.UntilTick(idleEvery)):
+		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// idleEvery is how often a driver without a job prunes old ones, and lets the balancer look.
+const idleEvery = time.Second
+
+// watchJobs signals each change of a job's head, until ctx ends.
+func (d *Driver) watchJobs(ctx context.Context, changed chan<- struct{}) {
+	// It ends early only at a head that it cannot read, which runUnfinished reports.
+	_ = consensus.Jobs[jobHead](d.o.Store).Watch(ctx, func([]consensus.Entry[jobHead]) {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})
 }
 
 func (d *Driver) runUnfinished(ctx context.Context) error {
