@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/net/socket"
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/throttle"
@@ -75,7 +76,7 @@ func watchMachine() (_ *pressure, stop func()) {
 			throttle.UseSpareThreads(bulkGoroutines)
 		}
 	}
-	look := func(passed time.Duration) {
+	look := func(passed time.Duration) (pause time.Duration) {
 		l, ok := meter.read(passed, ownTime())
 		l.lone = socket.MetLone()
 		l.queued, l.bulk = current.recentTurns(l, passed)
@@ -83,6 +84,10 @@ func watchMachine() (_ *pressure, stop func()) {
 			follow(l)
 		}
 		current.follow(l) // its slots are those of the new state
+		if l.own < restsBelow && share.state != spareThreads {
+			return retry.UntilTick(restingEvery)
+		}
+		return loadEvery
 	}
 	var thread sync.WaitGroup
 	quit := make(chan struct{})
@@ -91,8 +96,8 @@ func watchMachine() (_ *pressure, stop func()) {
 		for {
 			select {
 			case <-next:
-				look(time.Since(began))
-				began, next, bulk = time.Now(), time.After(loadEvery), throttle.BulkNoted()
+				pause := look(time.Since(began))
+				began, next, bulk = time.Now(), time.After(pause), throttle.BulkNoted()
 			case <-bulk: // at once, but only once for each load
 				follow(load{bulk: true})
 				bulk = nil
@@ -108,10 +113,11 @@ func watchMachine() (_ *pressure, stop func()) {
 }
 
 const (
-	loadEvery  = 100 * time.Millisecond
-	longTurn   = time.Millisecond
-	quotaEvery = 10 * time.Second // a container's quota can change
-	busyFrom   = 0.55             // of load.used
+	loadEvery    = 100 * time.Millisecond
+	restingEvery = 500 * time.Millisecond // replaces loadEvery after a load below restsBelow
+	longTurn     = time.Millisecond
+	quotaEvery   = 10 * time.Second // a container's quota can change
+	busyFrom     = 0.55             // of load.used
 	// Turns begin at saturatedFrom, and end below saturatedDown: the statements that have them then wait for something else.
 	saturatedFrom, saturatedDown = 0.85, 0.75
 	restsBelow                   = 0.03 // of a processor
