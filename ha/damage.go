@@ -68,6 +68,7 @@ func (n *Node) repairer() {
 		}
 		select {
 		case <-n.opts.Integrity.Found():
+			signal(n.wake) // the loop may rest, and a damaged primary hands its role over
 		case <-time.After(profile.TTL):
 		case <-n.ctx.Done():
 		}

@@ -319,9 +319,10 @@ func (n *Node) postQuietly(events ...Event) {
 
 // loop steps the core with posted events, with the progress of the log and the applier, and with ticks.
 func (n *Node) loop() {
-	ticker := time.NewTicker(n.opts.Rules.Profile.Heartbeat / 5)
-	defer ticker.Stop()
+	ticks := newTicker(tickEvery(n.opts.Rules.Profile), n.opts.Now())
+	defer ticks.timer.Stop()
 	for {
+		fired := false
 		select {
 		case <-n.ctx.Done():
 			return
@@ -329,17 +330,38 @@ func (n *Node) loop() {
 			n.stepPosted() // the core must know what was sent before it commits it
 			n.stepProgress()
 		case <-n.wake:
-		case <-ticker.C:
-			n.step(tick{})
-			n.mu.Lock()
-			n.mu.lag.sample(n.mu.core.committed(), n.opts.Now())
-			if end := n.opts.Log.End(); end != n.mu.grown.end {
-				n.mu.grown.end, n.mu.grown.at = end, time.Now()
-			}
-			n.mu.Unlock()
+		case <-ticks.timer.C:
+			fired = true
 		}
 		n.stepPosted()
+		now, until := n.rest()
+		if fired || ticks.overdue(now) {
+			n.stepTick()
+			now, until = n.rest()
+			ticks.restart(now, until)
+		} else {
+			ticks.hasten(now, until)
+		}
 	}
+}
+
+// rest returns the time of the core's last step, and until when it needs no tick.
+func (n *Node) rest() (now, until time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mu.core.now, n.mu.core.restsUntil()
+}
+
+// stepTick steps the core with a tick, and samples the progress of the log.
+func (n *Node) stepTick() {
+	n.step(tick{})
+	n.mu.Lock()
+	n.mu.lag.sample(n.mu.core.committed(), n.opts.Now())
+	if end := n.opts.Log.End(); end != n.mu.grown.end {
+		n.mu.grown.end, n.mu.grown.at = end, time.Now()
+	}
+	n.mu.Unlock()
+	n.stepPosted()
 }
 
 // stepPosted steps the core with every posted event, after any change of the damaged state.

@@ -210,7 +210,11 @@ func (w *world) step(name string, ev Event) {
 		return
 	}
 	was, commit := n.core.role, max(n.core.commit, n.core.safe)
+	until := n.core.restsUntil()
 	effects := n.core.Step(w.now, ev)
+	if _, ticked := ev.(tick); ticked {
+		w.checkRest(n.core, was, until, effects)
+	}
 	if reply, ok := ev.(helloReplied); ok && w.rolledBack && (n.core.halted || slices.ContainsFunc(effects, rewritesLog)) {
 		w.checkLossRecorded(n, index(reply.lsn), index(commit))
 	}
