@@ -82,7 +82,9 @@ func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 		return nil, err
 	}
 	clients, hangUp := context.WithCancel(context.Background())
-	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(until(clients))}
+	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{
+		grpc.ChainStreamInterceptor(until(clients)), grpc.StaticStreamWindowSize(windowBytes), grpc.StaticConnWindowSize(windowBytes),
+	}
 	if o.Admit != nil {
 		cfg.GRPCAdditionalServerOptions = append(admitting(o.Admit), cfg.GRPCAdditionalServerOptions...)
 	}
@@ -214,6 +216,7 @@ func (o Options) config() (*embed.Config, error) {
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, "5m"
 	cfg.QuotaBackendBytes = o.quota
 	cfg.SnapshotCount = 5000
+	cfg.BackendBatchInterval = time.Second // a write is durable once it is in the log; each batch costs two more syncs
 	cfg.PreVote = true
 	cfg.WarningApplyDuration = time.Second
 	cfg.WarningUnaryRequestDuration = time.Second

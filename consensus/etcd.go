@@ -22,6 +22,10 @@ import (
 // watchRetry is the pause before a broken watch is taken up again.
 const watchRetry = 200 * time.Millisecond
 
+// windowBytes is gRPC's window for the store's connections. Unless it is fixed, each side estimates the
+// bandwidth by a ping for each message, which doubles the wake-ups of both.
+const windowBytes = 4 << 20
+
 // etcdStore is a Store over a client of etcd.
 type etcdStore struct {
 	client *clientv3.Client
@@ -69,6 +73,7 @@ func (c Credentials) dialOne(endpoints []string, cluster string) (*etcdStore, er
 
 func (c Credentials) client(endpoints []string) (*clientv3.Client, error) {
 	options := []grpc.DialOption{grpc.WithNoProxy()} // HTTPS_PROXY is for the internet, not for a cluster
+	options = append(options, grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes))
 	retry := backoff.DefaultConfig
 	retry.BaseDelay, retry.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own limit is two minutes
 	options = append(options, grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: 5 * time.Second}))
