@@ -81,12 +81,13 @@ func warnOfPrepared(ctx context.Context, conn *pgx.Conn, out io.Writer) {
 }
 
 // nodes shows the cluster's nodes: to scripts the whole view, to people what they look for
-// first. Both see how far a node is that gets a copy of the rows.
+// first. Both see how far a node is that gets a copy of the rows. People see published only for
+// standbys, since no other node can be.
 func (c *client) nodes(ctx context.Context, conn *pgx.Conn, out io.Writer) error {
 	columns := "n.*, copy_done, copy_total"
 	if !c.json {
 		columns = `node_id, shard, role, sync_mode, concat(state, ' (' || pg_size_pretty(copy_done) || ' of ' || pg_size_pretty(copy_total) || ')') AS state,
-			published, sql_address, term, lag_bytes, lag_ms, uptime_seconds`
+			CASE role WHEN 'standby' THEN published END AS published, sql_address, term, lag_bytes, lag_ms, uptime_seconds`
 	}
 	return c.table(ctx, conn, out, "SELECT "+columns+` FROM helios.cluster_nodes n LEFT JOIN (
 			SELECT DISTINCT ON (node_id) node_id AS copied, bytes_done AS copy_done, bytes_total AS copy_total

@@ -5,6 +5,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,9 @@ func (h *pairs) operate(asJSON bool, port int, args ...string) (primary string) 
 		}
 		for _, line := range lines[1:] {
 			f := strings.Fields(line)
+			if tells := slices.Contains(f, "true") || slices.Contains(f, "false"); tells != (f[2] == "standby") {
+				h.t.Errorf("published must be shown for standbys, and only for them: %s", line)
+			}
 			nodes = append(nodes, node{ID: f[0], Role: f[2], Leader: f[2] == "primary"})
 		}
 	}
