@@ -60,7 +60,11 @@ func (t *Table) DecodeEntry(row types.Row, x *Index, entry []byte, need []bool) 
 		}
 	}
 	rest = rest[min(len(rest), UnitPrefixBytes-IndexPrefixBytes):]
-	for _, k := range t.Rel.PrimaryKey.Keys {
+	keys := t.Rel.PrimaryKey.Keys
+	for len(keys) > 0 && !need[keys[len(keys)-1].Column-1] { // nothing follows them, so they need no skipping
+		keys = keys[:len(keys)-1]
+	}
+	for _, k := range keys {
 		if read(k, t.Types[k.Column-1]); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -32,15 +33,15 @@ func (env *Env) openColumnScan(n *ir.Scan) (_ vectors, err error) {
 		return nil, err
 	}
 	c := &columnScan{a: env.actual(n)}
-	early, late := n.FilterStages()
-	if c.early, err = env.vectorFilter(early); err != nil {
-		return nil, err
-	}
-	if c.late, err = env.vectorFilter(late); err != nil {
-		return nil, err
-	}
 	if c.in, ok, err = source.ScanColumns(env.run.ctx, env, n); err != nil || !ok {
 		return nil, err
+	}
+	early, late := n.FilterStages()
+	if c.early, err = env.vectorFilter(early); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	if c.late, err = env.vectorFilter(late); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	if c.staged, ok = c.in.(StagedColumns); ok {
 		var first []int
