@@ -65,6 +65,14 @@ func (h clusterHistory) repeat(ctx context.Context, f func(m *cluster.Map) error
 	}
 }
 
+// hearClocks raises Router.Heard to a new snapshot. Shards that are all silent for a moment do not fail it.
+func (h clusterHistory) hearClocks(ctx context.Context) error {
+	return clientError(h.repeat(ctx, func(*cluster.Map) error {
+		_, _, err := h.r.snapshot(ctx)
+		return err
+	}))
+}
+
 // eachShard calls f for all serving shards in parallel, and returns the first error. i is the shard's
 // position among them.
 func eachShard(m *cluster.Map, f func(i int, id cluster.ShardID) error) error {

@@ -22,15 +22,10 @@ import (
 // Notify stores a batch of notifications with the transaction, on its coordinator shard, so that they add no
 // participant to the commit. It implements session.Notifier.
 func (t *Tx) Notify(ctx context.Context, batch []byte) error {
-	// The commit must be above all acknowledged ones (T7). Shards that are all slow for a moment do not fail it.
-	err := clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) (err error) {
-		if len(m.Shards) > 1 {
-			_, _, err = t.r.snapshot(ctx)
+	if m := t.r.o.Map(); m == nil || len(m.Shards) > 1 { // the commit must be above all acknowledged ones (T7)
+		if err := (clusterHistory{t.r}).hearClocks(ctx); err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return clientError(err)
 	}
 	if len(t.order) > 0 {
 		m, err := t.r.clusterMap()

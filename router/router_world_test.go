@@ -22,6 +22,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/router"
@@ -470,7 +471,10 @@ type client struct {
 func (w *world) connect(r *router.Router) *client {
 	w.t.Helper()
 	c := &client{t: w.t, r: r, pid: w.pids.Add(1)}
-	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return r, nil }, Work: w.work, LargestShare: func() float64 { return w.mapNow().LargestShare() }})
+	host := session.NewHost(session.Options{
+		Engine: func() (session.Engine, error) { return r, nil }, Work: w.work, LargestShare: func() float64 { return w.mapNow().LargestShare() },
+		Notifications: notify.NewHub(router.NewNotificationSource(router.NewHistory(r))), // it does not run, so it serves only senders
+	})
 	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: "helios", Database: "heliosdb"}, c)
 	if err != nil {
 		w.t.Fatal(err)

@@ -117,6 +117,40 @@ func snapshotWithoutOwner(t *testing.T) {
 	})
 }
 
+// TestClocksAreAskedAgain holds that a statement which needs only the shards' clocks outlasts a moment in which none answers.
+func TestClocksAreAskedAgain(t *testing.T) {
+	duringSilence := func(w *world, c *client, text string) string {
+		refuse := func(on bool) {
+			w.node(1).refuse.Store(on)
+			w.node(2).refuse.Store(on)
+		}
+		refuse(true)
+		defer refuse(false)
+		defer time.AfterFunc(time.Second, func() { refuse(false) }).Stop()
+		return c.run(text)
+	}
+	t.Run("token", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w, a, _, _, _ := apart(t)
+			token := hlc.At(time.Now().Add(30*time.Second).UnixMilli(), 0)
+			w.node(2).now().shard.Clock().Observe(token)
+			w.connectShard(2).must("UPDATE t SET n = 1")
+			if got := duringSilence(w, a, fmt.Sprintf("SET helios.last_commit_ts = %d", uint64(token))); got != "SET\n" {
+				t.Errorf("got %q, want SET", got)
+			}
+		})
+	})
+	t.Run("notification", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w, a, _, first, _ := apart(t)
+			a.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; NOTIFY news")
+			if got := duringSilence(w, a, "COMMIT"); got != "COMMIT\n" {
+				t.Errorf("got %q, want COMMIT", got)
+			}
+		})
+	})
+}
+
 // TestSnapshotInDoubt holds that what is newer than a transaction's snapshot is passed over on a shard
 // that has a part in what a silent one decides, unless it is that part.
 func TestSnapshotInDoubt(t *testing.T) {

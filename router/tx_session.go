@@ -146,7 +146,7 @@ func (r *Router) Setting(ctx context.Context, info *session.Info, name, value st
 		return true, types.Errorf("22023", "invalid value for parameter %q: %q", name, value)
 	}
 	if hlc.Timestamp(n) > r.Heard() {
-		if _, _, err := r.snapshot(ctx); err != nil {
+		if err := (clusterHistory{r}).hearClocks(ctx); err != nil {
 			return true, err
 		}
 	}
