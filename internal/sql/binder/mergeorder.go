@@ -68,7 +68,7 @@ func (m *merging) keepSourceOrder() {
 	join := m.joined.Input.(*ir.Join)
 	width, number := len(join.Left.Cols()), ir.Col{Name: "row_number", Type: types.T(types.Int8OID)}
 	numbered := &ir.WindowAgg{
-		Input:   join.Left,
+		Input:   m.inStoredOrder(join.Left),
 		Funcs:   []ir.WindowCall{{Name: number.Name, Typ: number.Type}},
 		Columns: append(slices.Clone(join.Left.Cols()), number),
 	}
@@ -83,4 +83,19 @@ func (m *merging) keepSourceOrder() {
 	for i, e := range m.joined.Exprs {
 		m.joined.Exprs[i] = ir.Remap(e, place)
 	}
+}
+
+// inStoredOrder sorts a source that is a table by its key, as one node stores it. Shards answer in any order.
+func (m *merging) inStoredOrder(source ir.Node) ir.Node {
+	scan, ok := source.(*ir.Scan)
+	if !ok || !m.k.b.env.Spread || scan.Rel.Partitioned() {
+		return source
+	}
+	var order keyOrder
+	for _, attr := range ir.KeyPositions(scan.Rel) {
+		if at := slices.Index(scan.Attrs, attr); at >= 0 {
+			order = append(order, &ir.Column{Index: at, Typ: scan.Columns[at].Type, Name: scan.Columns[at].Name})
+		}
+	}
+	return order.sorted(source, true)
 }

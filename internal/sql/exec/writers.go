@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -109,11 +110,14 @@ func (w *writer) checkUnchanged(row types.Row) error {
 // inOrder returns the locked rows in the order in which they are changed. Whether a trigger overtakes the statement depends
 // on it, so the rows of shards are sorted by their key, as one node stores them.
 func (w *writer) inOrder(env *Env, rows Rows) (Rows, error) {
-	if !w.single || w.merges || w.leaves != nil || env.Nested == nil || w.table.Kind != catalog.KindTable || !hasOrderOfShards(w.source) {
+	if !w.single || w.total < 2 || env.run.merging != nil || env.Nested == nil || w.table.Kind != catalog.KindTable || !hasOrderOfShards(w.source) {
 		return rows, nil
 	}
 	n, columns := &ir.Sort{Input: w.source}, w.source.Cols()
-	for _, i := range w.keyPositions() {
+	if w.leaves != nil {
+		n.Keys = append(n.Keys, ir.SortKey{Expr: w.leaves.position(columns[:w.rel])})
+	}
+	for _, i := range w.storedOrder() {
 		n.Keys = append(n.Keys, ir.SortKey{Expr: &ir.Column{Index: i, Typ: columns[i].Type}})
 	}
 	s, err := env.sorter(n.Keys)
@@ -126,17 +130,58 @@ func (w *writer) inOrder(env *Env, rows Rows) (Rows, error) {
 	}}, nil
 }
 
-// hasOrderOfShards reports whether a plan gathers rows without a join, by which a statement could ask for an order.
+// storedOrder returns the columns by which a table, or each of its partitions, orders its rows.
+func (w *writer) storedOrder() []int {
+	if id, ok := w.table.RowID(); ok && w.leaves != nil {
+		return []int{int(id.Num) - 1}
+	}
+	return ir.KeyPositions(w.table)
+}
+
+// position returns an expression for the place of a row's leaf among all partitions.
+func (l *leafWriters) position(columns []ir.Col) ir.Expr {
+	places := map[types.OID]int64{}
+	for i, r := range l.partitions.Descendants() {
+		places[r.OID] = int64(i)
+	}
+	fn := &builtin.Func{Name: "helios.leaf_position", Kind: 'f', Volatility: 'v', Ret: types.Int8OID}
+	fn.Eval = func(_ *builtin.Context, row []types.Value) (types.Value, error) {
+		leaf, err := l.route(row)
+		if err != nil {
+			return types.Null, err
+		}
+		return types.Int(places[leaf.Rel.OID]), nil
+	}
+	call := &ir.Call{Fn: fn, Typ: types.T(fn.Ret)}
+	for i, c := range columns {
+		call.Args = append(call.Args, &ir.Column{Index: i, Typ: c.Type})
+	}
+	return call
+}
+
+// hasOrderOfShards reports whether a plan gathers rows, and joins them with no list or sorted query, by which a statement
+// could ask for an order.
 func hasOrderOfShards(plan ir.Node) bool {
-	gathers, joins := false, false
-	ir.EachNode(plan, func(n ir.Node) bool {
-		switch n.(type) {
+	gathers, joins, ordered := false, false, false
+	seen := map[*ir.CTE]bool{}
+	var visit func(ir.Node) bool
+	visit = func(n ir.Node) bool {
+		switch n := n.(type) {
 		case *ir.Gather:
-			gathers = true
+			gathers, ordered = true, ordered || len(n.MergeKeys) > 0
 		case *ir.Join:
 			joins = true
+		case *ir.Sort, *ir.Values, *ir.FuncScan, *ir.WorkScan:
+			ordered = true
+		case *ir.CTEScan:
+			if !seen[n.CTE] {
+				seen[n.CTE] = true
+				ir.EachNode(n.CTE.Plan, visit)
+				ir.EachNode(n.CTE.Recursive, visit)
+			}
 		}
-		return !joins
-	})
-	return gathers && !joins
+		return true
+	}
+	ir.EachNode(plan, visit)
+	return gathers && !(joins && ordered)
 }

@@ -152,6 +152,9 @@ func (p *Partitions) key(level *catalog.Relation) (key []Expr, err error) {
 	return key, err
 }
 
+// Descendants returns the partitions at all levels, in the order in which a scan reads them.
+func (p *Partitions) Descendants() []*catalog.Relation { return p.catalog.Descendants(p.Rel) }
+
 // IdentityAttrs returns the positions of the columns that find a row of the partitioned table: its leaf,
 // and its key there.
 func (p *Partitions) IdentityAttrs() (attrs []int) {
