@@ -134,10 +134,16 @@ func lockOnDemand(n ir.Node) (found bool) {
 	case *ir.Lock:
 		n.OnDemand, found = true, true
 	case *ir.CTEScan:
-		ir.CTENotesOf(n.CTE).Limited = true
+		if notes := ir.CTENotesOf(n.CTE); !slices.Contains(notes.Limited, n) {
+			notes.Limited = append(notes.Limited, n)
+		}
 		return !ir.ReadOnly(n.CTE.Plan)
 	case *ir.With:
 		return lockOnDemand(n.Body)
+	case *ir.SetOp:
+		if n.Op != "union" || !n.All {
+			return false
+		}
 	case *ir.Project, *ir.ProjectSet, *ir.Filter, *ir.Barrier, *ir.Limit, *ir.Join:
 	default:
 		return false

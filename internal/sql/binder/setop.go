@@ -102,6 +102,9 @@ func (k *block) orderOutput(q *sql.Select, node ir.Node) (ir.Node, error) {
 		}
 		node = &ir.Sort{Input: node, Keys: keys}
 	}
+	if q.Limit != nil {
+		lockOnDemand(node)
+	}
 	limit, err := k.limit(q, keys)
 	return firstColumns(ir.LimitOver(limit, node), width), err
 }

@@ -49,7 +49,7 @@ func (k *block) with(w *sql.With, body func() (ir.Node, error)) (ir.Node, error)
 		return nil, err
 	}
 	for _, c := range slices.Backward(list) { // each reads only earlier ones
-		if notes := ir.CTENotesOf(c); notes.Limited && notes.Readers == 1 && c.Recursive == nil {
+		if notes := ir.CTENotesOf(c); notes.Readers > 0 && len(notes.Limited) >= notes.Readers && c.Recursive == nil {
 			c.Lazy = lockOnDemand(c.Plan)
 		}
 	}

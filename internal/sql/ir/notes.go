@@ -11,8 +11,8 @@ type CTENotes struct {
 	Readers  int // how many scans read it
 	Internal int // how many of its last columns are found by name alone
 
-	Limited bool // a LIMIT may stop reading it
-	Merged  bool // it has the joined rows of a MERGE, each with the number of its branch last
+	Limited []*CTEScan // the scans that a LIMIT may stop
+	Merged  bool       // it has the joined rows of a MERGE, each with the number of its branch last
 }
 
 // CTENotesOf returns the notes of c, to read or to set.
