@@ -67,6 +67,10 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 // insertDirect is the fast path for an INSERT of one row that is all that the statement does on shards.
 func (s *statement) insertDirect(ctx context.Context, rel *catalog.Relation, id cluster.ShardID, row types.Row) error {
 	t := s.r.oneRowSQL(rel)
+	if s.sentGenerated(rel) != nil { // it depends on functions too, so the text is not kept with the table
+		own := s.writingSQL(rel)
+		t = &oneRowSQL{own, own.insertText(0, 1)}
+	}
 	buf := s.beginDirect(t.text)
 	for _, i := range t.cols {
 		buf = s.directParam(buf, rel.Columns[i].Type, row[i])

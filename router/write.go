@@ -389,7 +389,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, row
 	if s.oneWriter(n) {
 		return rows, nil
 	}
-	own, t := s.ownRows(env, n.Rel), sqlOf(n.Rel)
+	own, t := s.ownRows(env, n.Rel), s.writingSQL(n.Rel)
 	for _, row := range rows {
 		if err := own.note(ctx, t, row); err != nil {
 			return nil, err
@@ -462,7 +462,7 @@ func oneBatch(n *ir.Insert, root ir.Node, only bool) bool {
 // addInserts adds plain inserts of rows to w, as COPY if they are many. moved says that they were in the
 // table before, and are only being relocated.
 func (s *statement) addInserts(w *writeBatch, rel *catalog.Relation, at []placed, moved bool) {
-	t := sqlOf(rel)
+	t := s.writingSQL(rel)
 	byShard := batchRows{}
 	for i, p := range at {
 		w.copies = w.copies || len(p.shards) > 1

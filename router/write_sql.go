@@ -38,6 +38,28 @@ func sqlOf(rel *catalog.Relation) tableSQL {
 	return t
 }
 
+// writingSQL is sqlOf for statements that send rows. They include the generated columns that shards cannot compute.
+func (s *statement) writingSQL(rel *catalog.Relation) tableSQL {
+	t := sqlOf(rel)
+	t.cols = append(t.cols, s.sentGenerated(rel)...)
+	return t
+}
+
+// sentGenerated returns the positions of the generated columns whose values depend on the session.
+func (s *statement) sentGenerated(rel *catalog.Relation) (attrs []int) {
+	for i := range rel.Columns {
+		if c := &rel.Columns[i]; c.Generated != 0 && s.t.Catalog().In(rel.Database).FollowsSession(c) {
+			attrs = append(attrs, i)
+		}
+	}
+	return attrs
+}
+
+// isComputed reports whether shards compute a column.
+func (t tableSQL) isComputed(attr int) bool {
+	return t.rel.Columns[attr].Generated != 0 && !slices.Contains(t.cols, attr)
+}
+
 // chunks are the permitted row counts of an INSERT. They are few, so that shards soon have all such
 // statements prepared.
 var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}

@@ -76,7 +76,7 @@ type changeBatch struct {
 
 // newChangeBatch returns the batch for some changes, with the old and new places of their rows computed.
 func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []ir.Assign) (*changeBatch, error) {
-	c := &changeBatch{s: s, t: sqlOf(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
+	c := &changeBatch{s: s, t: s.writingSQL(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
 	var err error
 	if c.placer, err = s.r.placer(s.m, rel); err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func (c *changeBatch) updating(x exec.Change) remote.Statement {
 	var st remote.Statement
 	for _, i := range c.set {
 		col := c.t.rel.Columns[i]
-		if col.Generated != 0 { // it may be all that is set
+		if c.t.isComputed(i) { // it may be all that is set
 			set = append(set, sql.QuoteIdent(col.Name)+" = DEFAULT")
 			continue
 		}

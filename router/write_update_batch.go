@@ -149,7 +149,7 @@ func (c *changeBatch) setStatement(changes []int) remote.Statement {
 	if c.inPlace(changes[0]) {
 		for _, attr := range c.set {
 			value := "DEFAULT"
-			if c.t.rel.Columns[attr].Generated == 0 {
+			if !c.t.isComputed(attr) {
 				value = send(attr, c.fresh)
 			}
 			set = append(set, sql.QuoteIdent(c.t.rel.Columns[attr].Name)+" = "+value)

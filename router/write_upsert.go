@@ -32,7 +32,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *ir.Insert, at 
 	for i := range at {
 		todo[i] = i
 	}
-	t := sqlOf(n.Rel)
+	t := s.writingSQL(n.Rel)
 	if conflict != nil {
 		if _, err := arbiterOf(n.OnConflict); err != nil {
 			return nil, err

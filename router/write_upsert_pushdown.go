@@ -30,7 +30,7 @@ func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *ir.Inse
 	if n.ShardUpsert() == nil {
 		return nil, nil
 	}
-	u := &shardUpsert{ShardUpsert: n.ShardUpsert(), s: s, n: n, t: sqlOf(n.Rel), at: at, byKey: make(map[string]int, len(at))}
+	u := &shardUpsert{ShardUpsert: n.ShardUpsert(), s: s, n: n, t: s.writingSQL(n.Rel), at: at, byKey: make(map[string]int, len(at))}
 	if !s.oneWriter(n) || env.Nested != nil || !env.OnlyBatch && !exec.OneBatch(n.Source) {
 		if n.OnConflict.Arbiters[0].OID != n.Rel.PrimaryKey.OID { // own rows are known by their primary keys
 			return nil, nil

@@ -54,12 +54,12 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 }
 
 // generate adds the values of generated columns, computed from the others.
-func (k *block) generate(n ir.Node, rel *catalog.Relation) (ir.Node, error) {
+func (k *block) generate(n *ir.Project, rel *catalog.Relation) (ir.Node, error) {
 	p := ir.PassThrough(n)
 	any := false
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
-		if c.Generated == 0 || c.Dropped {
+		if c.Generated == 0 || c.Dropped || k.b.env.isSent(c, n.Exprs[i]) {
 			continue
 		}
 		x, err := k.generated(rel, c)
@@ -385,6 +385,9 @@ func (k *block) given(x ir.Expr) valueFunc {
 
 // checkUpdated refuses a new value for a column that generates its own.
 func (k *block) checkUpdated(c *catalog.Column) error {
+	if k.b.env.takesSent(c) {
+		return nil
+	}
 	kind := "a generated column"
 	if c.Generated == 0 {
 		if c.Identity != 'a' || k.b.env.Fills {
@@ -441,17 +444,24 @@ func (k *block) assignQuery(e *sql.Subquery, at, width int) ([]valueFunc, error)
 // DEFAULT says no more of them.
 func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation) ([]ir.Assign, error) {
 	written := set
-	set = slices.DeleteFunc(slices.Clone(set), func(a ir.Assign) bool { return rel.Columns[a.Attr].Generated != 0 })
+	set = slices.DeleteFunc(slices.Clone(set), func(a ir.Assign) bool {
+		return rel.Columns[a.Attr].Generated != 0 && !k.b.env.isSent(&rel.Columns[a.Attr], a.Expr)
+	})
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
 		if c.Generated == 0 || c.Dropped || k.b.env.Backfill && !k.b.env.Checked && !assigns(written, c.Num) {
+			continue
+		}
+		// As in PostgreSQL, an update of other columns keeps the value of an earlier session.
+		sent := k.b.env.Catalog.FollowsSession(c)
+		if sent && written != nil && (assigns(set, c.Num) || !assigns(written, c.Num) && !readsAssigned(c.DefaultExpr(), rel, written)) {
 			continue
 		}
 		x, err := k.generated(rel, c)
 		if err != nil {
 			return nil, err
 		}
-		set = append(set, ir.Assign{Attr: i, Expr: x, Generated: true})
+		set = append(set, ir.Assign{Attr: i, Expr: x, Generated: true, Sent: sent})
 	}
 	return set, nil
 }

@@ -207,7 +207,7 @@ func (k *block) insertValue(e sql.Expr, rel *catalog.Relation, attr int, typ typ
 		}
 		return k.defaultFor(rel, c)
 	}
-	if err := checkGenerated(c, overriding); err != nil {
+	if err := checkGenerated(c, overriding); err != nil && !k.b.env.takesSent(c) {
 		return nil, err
 	}
 	x, err := k.expr(e)
@@ -259,7 +259,7 @@ func (k *block) wholeRows(source ir.Node, rel *catalog.Relation, attrs []int, s 
 func (k *block) insertColumn(source ir.Node, rel *catalog.Relation, attr, from int, checked bool, overriding string) (ir.Expr, error) {
 	c := &rel.Columns[attr]
 	switch {
-	case c.Dropped || c.Hidden && from < 0 || c.Generated != 0 && (from < 0 || checked):
+	case c.Dropped || c.Hidden && from < 0 || c.Generated != 0 && (from < 0 || checked && !k.b.env.takesSent(c)):
 		return ir.NullOf(ir.TypeInRows(c)), nil
 	case from < 0:
 		return k.defaultFor(rel, c)
@@ -271,7 +271,7 @@ func (k *block) insertColumn(source ir.Node, rel *catalog.Relation, attr, from i
 	if checked {
 		return x, nil
 	}
-	if err := checkGenerated(c, overriding); err != nil {
+	if err := checkGenerated(c, overriding); err != nil && !k.b.env.takesSent(c) {
 		return nil, err
 	}
 	if p, ok := source.(*ir.Project); ok && in.Type.OID == types.UnknownOID {

@@ -165,7 +165,7 @@ func (l writtenLeaf) rules(k *block, t *ir.Triggers, w ir.Change) (*ir.Triggers,
 func (l writtenLeaf) assignments(set []ir.Assign, expr func(ir.Assign) ir.Expr) []ir.Assign {
 	out := make([]ir.Assign, len(set))
 	for i, a := range set {
-		out[i] = ir.Assign{Attr: l.Attrs[a.Attr], Expr: expr(a), Generated: a.Generated}
+		out[i] = ir.Assign{Attr: l.Attrs[a.Attr], Expr: expr(a), Generated: a.Generated, Sent: a.Sent}
 	}
 	return out
 }

@@ -114,3 +114,14 @@ func (m *Meanings) dated(e *sql.Literal, t types.Type) {
 		m.Dated[e] = t
 	}
 }
+
+// takesSent reports whether a shard stores the value that a router sends for a generated column.
+func (env *Env) takesSent(c *catalog.Column) bool {
+	return env.Checked && env.Catalog.FollowsSession(c)
+}
+
+// isSent reports whether the expression that is bound for a generated column is a router's value, and not DEFAULT.
+func (env *Env) isSent(c *catalog.Column, x ir.Expr) bool {
+	_, isDefault := x.(*ir.Const)
+	return !isDefault && env.takesSent(c)
+}

@@ -1,8 +1,6 @@
 package ddl
 
 import (
-	"slices"
-
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,26 +22,4 @@ func (s storedValues) requireImmutable(e ir.Expr, message string) error {
 		return types.Errorf("42P17", "%s", message)
 	}
 	return nil
-}
-
-// sessionReaders are the functions and keywords for which a shard has other values than a router's client.
-var sessionReaders = []string{"current_user", "current_role", "user", "session_user", "getpgusername", "current_setting"}
-
-// requireSessionless refuses in a cluster a generated column whose function reads the session although it is declared immutable.
-func (s storedValues) requireSessionless(e ir.Expr) error {
-	var reads string
-	ir.Walk(e, func(e ir.Expr) bool {
-		if call, ok := e.(*ir.Call); ok && ir.RoutineOf(call.Fn) != nil {
-			for _, f := range s.cat().Called(ir.RoutineOf(call.Fn).Function) {
-				if at := slices.IndexFunc(f.Calls, func(name string) bool { return slices.Contains(sessionReaders, name) }); at >= 0 {
-					reads = f.Calls[at]
-				}
-			}
-		}
-		return reads == ""
-	})
-	if reads == "" || s.env.Alone || s.kept {
-		return nil
-	}
-	return notYet("in a cluster, a generated column whose function reads "+reads, "Use a default or a trigger.")
 }

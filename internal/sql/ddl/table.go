@@ -252,9 +252,6 @@ func (b *builder) checkExpressions() error {
 			if err := (storedValues{b.applier}).requireImmutable(bound, "generation expression is not immutable"); err != nil {
 				return err
 			}
-			if err := (storedValues{b.applier}).requireSessionless(bound); err != nil {
-				return err
-			}
 		}
 		c.Default = text
 	}

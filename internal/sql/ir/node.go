@@ -492,6 +492,7 @@ type Assign struct {
 	Attr      int
 	Expr      Expr
 	Generated bool
+	Sent      bool // it is generated from the session, so a router must send the value
 }
 
 // OnConflict is what an insert does with a row whose key exists. Arbiters nil means any

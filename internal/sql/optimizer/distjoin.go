@@ -302,7 +302,7 @@ func pushableChange(n ir.Node) bool {
 	case *ir.Update:
 		ok := ir.Pushable(n.Returning...) && !ir.MovesRow(n) && !slices.ContainsFunc(n.Checks, binder.IsRouterCheck)
 		for _, a := range n.Set {
-			ok = ok && (a.Generated || ir.Pushable(ir.AssignedValue(a.Expr)))
+			ok = ok && !a.Sent && (a.Generated || ir.Pushable(ir.AssignedValue(a.Expr)))
 		}
 		return ok
 	case *ir.Delete:

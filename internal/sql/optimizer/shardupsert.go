@@ -43,7 +43,7 @@ func pushableUpsert(n *ir.Insert, key []int) bool {
 			if c, ok := ir.AssignedValue(a.Expr).(*ir.Column); !ok || a.Generated || c.Index != len(rel.Columns)+a.Attr {
 				return false
 			}
-		} else if ir.MovesColumns(rel, []int16{int16(a.Attr + 1)}) || !a.Generated && !ir.Pushable(ir.AssignedValue(a.Expr)) {
+		} else if a.Sent || ir.MovesColumns(rel, []int16{int16(a.Attr + 1)}) || !a.Generated && !ir.Pushable(ir.AssignedValue(a.Expr)) {
 			return false
 		}
 	}

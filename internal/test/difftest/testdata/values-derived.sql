@@ -51,7 +51,6 @@ SELECT detail_of($$INSERT INTO event VALUES (1, '2024-05-06 07:08+00', 0)$$), de
 RESET TimeZone;
 
 CREATE FUNCTION author(int) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT current_user::text';
---@ differs cluster: shards compute generated columns without the client's session
 CREATE TABLE signed (id int PRIMARY KEY, who text GENERATED ALWAYS AS (author(id)) STORED);
 
 -- A copy takes the NULLs that a query makes for a domain that has none.

@@ -1,0 +1,57 @@
+-- A generated column whose function reads the session has the writer's value, on every path of a write.
+CREATE FUNCTION stamp(n int) RETURNS text LANGUAGE sql IMMUTABLE AS $$ SELECT current_setting('app.writer', true) || n $$;
+CREATE FUNCTION is_router(n int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN current_user LIKE '%router'; END $$;
+CREATE TABLE entry (id int PRIMARY KEY, n int, mark text GENERATED ALWAYS AS (stamp(n)) STORED, note text,
+  routed bool GENERATED ALWAYS AS (is_router(n)) STORED, twice int GENERATED ALWAYS AS (2 * n) STORED);
+CREATE INDEX ON entry (mark);
+SET app.writer = 'a';
+INSERT INTO entry (id, n) VALUES (1, 1) RETURNING *;
+INSERT INTO entry (id, n) VALUES (0, 0);
+--@ params -1 | 1
+INSERT INTO entry (id, n) VALUES ($1, $2);
+INSERT INTO entry VALUES (2, 2, DEFAULT), (3, NULL, DEFAULT);
+INSERT INTO entry (id, n) SELECT i, i FROM generate_series(4, 3000) i;
+COPY entry (id, n) FROM STDIN;
+3001	1
+\.
+INSERT INTO entry VALUES (0, 0, 'forged');
+UPDATE entry SET mark = 'forged' WHERE id = 1;
+SET app.writer = 'b';
+UPDATE entry SET note = 'kept' WHERE id = 1;
+UPDATE entry SET n = 20 WHERE id = 2;
+UPDATE entry SET n = n + 1 WHERE id > 2000;
+UPDATE entry SET id = -id WHERE id BETWEEN 4 AND 6;
+INSERT INTO entry (id, n) VALUES (8, 80), (3002, 2) ON CONFLICT (id) DO UPDATE SET n = excluded.n;
+INSERT INTO entry (id, n) VALUES (10, 0), (3004, 4) ON CONFLICT DO NOTHING;
+INSERT INTO entry (id, n) SELECT id + 4000, n FROM entry WHERE id = 11;
+MERGE INTO entry USING (VALUES (12), (3005)) v (id) ON entry.id = v.id
+  WHEN MATCHED THEN UPDATE SET n = 0 WHEN NOT MATCHED THEN INSERT (id, n) VALUES (v.id, 5);
+SELECT * FROM entry WHERE id NOT BETWEEN 13 AND 3000 ORDER BY id;
+SELECT id FROM entry WHERE mark = 'b20';
+SET app.writer = 'c';
+ALTER TABLE entry ALTER id TYPE numeric;
+ALTER TABLE entry DROP CONSTRAINT entry_pkey, ADD PRIMARY KEY (id);
+ALTER TABLE entry DROP CONSTRAINT entry_pkey;
+ALTER TABLE entry ADD later text GENERATED ALWAYS AS (stamp(id)) STORED;
+SELECT left(mark, 1), left(later, 1), routed, count(*) FROM entry GROUP BY 1, 2, 3;
+CREATE TABLE retyped (id int PRIMARY KEY, n int, mark text GENERATED ALWAYS AS (stamp(n)) STORED);
+INSERT INTO retyped VALUES (1, 1), (2, 2), (3, 3);
+ALTER TABLE retyped ALTER mark TYPE varchar(5), ALTER id TYPE text;
+ALTER TABLE retyped ALTER mark TYPE varchar(3);
+TABLE retyped;
+CREATE FUNCTION annotate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.note := 'seen'; RETURN NEW; END $$;
+CREATE TRIGGER annotate BEFORE UPDATE ON entry FOR EACH ROW EXECUTE FUNCTION annotate();
+UPDATE entry SET note = NULL WHERE id = 1;
+SELECT * FROM entry WHERE id = 1;
+CREATE TABLE spread (id int PRIMARY KEY, n int, mark text GENERATED ALWAYS AS (stamp(n)) STORED) PARTITION BY RANGE (id);
+CREATE TABLE low PARTITION OF spread FOR VALUES FROM (0) TO (10);
+CREATE TABLE high PARTITION OF spread DEFAULT;
+INSERT INTO spread VALUES (1, 1), (2, 2), (3, 3), (4, 4);
+SET app.writer = 'd';
+UPDATE spread SET n = 0 WHERE id = 1;
+UPDATE spread SET id = 5 WHERE id = 2;
+UPDATE spread SET id = 30, n = 30 WHERE id = 3;
+TABLE spread;
+-- A restore would compute other values, so these tables stay out of the test of dumps.
+DROP TABLE entry, retyped, spread;
+RESET app.writer;
