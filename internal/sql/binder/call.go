@@ -101,9 +101,9 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if !system {
 		return nil, noFunction(f.Name, args)
 	}
-	if name == "pg_typeof" && len(f.Args) == 1 {
-		if domain := (domainFinder{k}).of(f.Args[0]); domain != 0 {
-			return &ir.Const{Value: types.Int(int64(domain)), Typ: types.T(types.RegtypeOID)}, nil
+	if name == "pg_typeof" && len(f.Args) == 1 && len(args) == 1 {
+		if declared := (domainFinder{k}).declaredType(f.Args[0], args[0]); declared != 0 {
+			return &ir.Const{Value: types.Int(int64(declared)), Typ: types.T(types.RegtypeOID)}, nil
 		}
 	}
 	padder{k}.arguments(name, args)
@@ -119,6 +119,9 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 		k.b.env.Meanings.resolve(f, call, args)
 	}
 	if x, err := (collator{k}).caseCall(call.Func, args); x != nil || err != nil {
+		return x, err
+	}
+	if x, err := (collator{k}).matchCall(call, args); x != nil || err != nil {
 		return x, err
 	}
 	if x, err := (collator{k}).call(call, args); x != nil || err != nil {
@@ -157,7 +160,7 @@ func (k *block) resolved(call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	typ := types.T(call.Ret)
+	typ := keepingLength(call.Func, out, types.T(call.Ret))
 	if call.Func.RetType != nil {
 		typ = call.Func.RetType(ir.TypesOf(out))
 	}
@@ -350,9 +353,6 @@ func (k *block) prefixOperator(name, schema string, arg ir.Expr) (ir.Expr, error
 }
 
 func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
-	if x, err := (collator{k}).caseMatch(name, args); x != nil || err != nil {
-		return x, err
-	}
 	if op.Left == types.RecordOID {
 		if err := matchRows(k, args); err != nil {
 			return nil, err
@@ -365,6 +365,11 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 		}
 	}
 	if len(args) == 2 {
+		if own, err := (collator{k}).matchOperands(name, args[0], args[1]); err != nil {
+			return nil, err
+		} else if own != nil {
+			return k.operator(name, "", own[0], own[1])
+		}
 		if keys, err := (collator{k}).operands(name, args[0], args[1]); err != nil {
 			return nil, err
 		} else if keys != nil && !types.IsRow(op.Left) {
@@ -374,7 +379,7 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 		}
 	}
 	k.b.noteCall(op.Fn)
-	typ := types.T(call.Ret)
+	typ := keepingLength(op.Fn, args, types.T(call.Ret))
 	if op.Fn.RetType != nil {
 		typ = op.Fn.RetType(ir.TypesOf(args))
 	}
@@ -433,6 +438,11 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array ir.Expr
 		if array, err = k.implicit(array, types.T(types.ArrayOf(call.Args[1]))); err != nil {
 			return nil, err
 		}
+	}
+	if own, err := (collator{k}).matchOperands(name, left, array); err != nil {
+		return nil, err
+	} else if own != nil {
+		return k.arrayOperator(name, "", all, own[0], own[1])
 	}
 	if !types.IsRow(elem) {
 		if keys, err := (collator{k}).operands(name, left, array); err != nil {

@@ -55,6 +55,9 @@ func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
 	if types.IsRow(x.Type().OID) {
 		return c.comparedRow(x, u)
 	}
+	if x.Type().OID == types.JSONBOID && u == ordering {
+		return c.jsonKey(x)
+	}
 	if !isCollatable(x.Type()) {
 		return x, nil
 	}
@@ -63,6 +66,23 @@ func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
 		return x, err
 	}
 	return c.comparedKey(x, order)
+}
+
+// jsonKey returns the sort key of a jsonb, whose strings have the database's order. A fragment has its keys already.
+func (c collator) jsonKey(x ir.Expr) (ir.Expr, error) {
+	order := c.named("").order
+	if order.Bytewise() || isSortKey(x) || c.b.env.Checked && !c.b.env.Kept {
+		return x, nil
+	}
+	return c.callNamed(builtin.SortKey, x, &ir.Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})
+}
+
+// mayCompareStrings reports whether two values are jsonb, and neither is a constant without strings.
+func mayCompareStrings(l, r ir.Expr) bool {
+	return !slices.ContainsFunc([]ir.Expr{l, r}, func(x ir.Expr) bool {
+		c, constant := x.(*ir.Const)
+		return x.Type().OID != types.JSONBOID || constant && (c.Value.IsNull() || !strings.Contains(c.Value.AsText(), `"`))
+	})
 }
 
 func (c collator) comparedRow(x ir.Expr, u use) (ir.Expr, error) {
@@ -98,7 +118,10 @@ func (c collator) own(x ir.Expr, u use) (ir.Expr, error) {
 
 // operands returns the sort keys that an operator has to compare instead of its operands, or nil.
 func (c collator) operands(op string, l, r ir.Expr) ([]ir.Expr, error) {
-	if !c.b.collations.linguistic || isSortKey(l) && isSortKey(r) || !types.IsRow(l.Type().OID) && !(isCollatable(l.Type()) && isCollatable(r.Type())) {
+	if !c.b.collations.linguistic || isSortKey(l) && isSortKey(r) {
+		return nil, nil
+	}
+	if !types.IsRow(l.Type().OID) && !(isCollatable(l.Type()) && isCollatable(r.Type())) && !mayCompareStrings(l, r) {
 		return nil, nil
 	}
 	u, d := equality, c.of(l, r)

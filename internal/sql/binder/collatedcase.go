@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,18 +29,71 @@ func (c collator) caseCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
 	return c.callNamed(builtin.ASCIICase+fn.Name, args...)
 }
 
-// caseMatch binds ILIKE under COLLATE "C". It returns nil for any other operation.
-func (c collator) caseMatch(op string, args []ir.Expr) (ir.Expr, error) {
-	if op != "~~*" && op != "!~~*" || len(args) != 2 || !c.foldsASCII(args...) {
+// matchOperands returns the operands of a pattern match under COLLATE "C", where only ASCII has cases and classes. It
+// returns nil for any other operation, and if that makes no difference. The pattern may be an array.
+func (c collator) matchOperands(op string, subject, pattern ir.Expr) ([]ir.Expr, error) {
+	op = strings.TrimPrefix(op, "!")
+	if op != "~~*" && op != "~*" && (op != "~" || !mayHaveClass(pattern)) || !c.matchesASCII(subject, pattern) {
 		return nil, nil
 	}
-	subject, err := c.callNamed(builtin.ASCIICase+"lower", args[0])
+	args := []ir.Expr{subject, pattern}
+	if op == "~~*" {
+		return args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIISubject)
+	}
+	return args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIIRegexp)
+}
+
+// matchCall binds a function of a regular expression under COLLATE "C". It returns nil for any other call.
+func (c collator) matchCall(call *builtin.Call, written []ir.Expr) (ir.Expr, error) {
+	fn := call.Func
+	if fn == nil || len(written) < 2 || !strings.HasPrefix(fn.Name, "regexp_") && (fn.Name != "substring" || fn.Args[1] != types.TextOID) {
+		return nil, nil
+	}
+	if len(written) == 2 && !mayHaveClass(written[1]) || !c.matchesASCII(written...) {
+		return nil, nil
+	}
+	if fn.SRF || fn.Name == "substring" && len(written) > 2 {
+		return nil, types.Errorf("0A000", "%s with flags or classes is not supported under COLLATE \"C\"", fn.Name).
+			WithHint("Leave out the COLLATE clause, and write classes as ranges such as [A-Za-z].")
+	}
+	args, err := c.callArgs(call, written)
 	if err != nil {
 		return nil, err
 	}
-	pattern, err := c.callNamed(builtin.ASCIICase+"lower", args[1])
-	if err != nil {
+	wrappers := []string{builtin.ASCIISubject, builtin.ASCIIRegexp}
+	if fn.Name == "regexp_replace" {
+		wrappers = append(wrappers, builtin.ASCIISubject)
+	}
+	if err := c.wrap(args, wrappers...); err != nil {
 		return nil, err
 	}
-	return c.operator(strings.TrimSuffix(op, "*"), "", subject, pattern)
+	x, err := c.callNamed(fn.Name, args...)
+	if err != nil || !isCollatable(x.Type()) {
+		return x, err
+	}
+	return c.callNamed(builtin.ASCIIResult, x)
+}
+
+// matchesASCII is foldsASCII for the arguments of a match that has not been prepared for it yet.
+func (c collator) matchesASCII(args ...ir.Expr) bool {
+	if call, ok := args[0].(*ir.Call); ok && call.Fn.Name == builtin.ASCIISubject {
+		return false
+	}
+	return args[0].Type().OID != types.CITextOID && c.foldsASCII(args...)
+}
+
+// mayHaveClass reports whether a regular expression may have a class of characters, a boundary of words or a flag.
+func mayHaveClass(pattern ir.Expr) bool {
+	c, ok := pattern.(*ir.Const)
+	return !ok || c.Value.Kind() != types.KindText || classOrFlag.MatchString(c.Value.AsText())
+}
+
+var classOrFlag = regexp.MustCompile(`\\[wWsSmMyY]|\[:|\(\?[a-z]`)
+
+// wrap replaces the first arguments by calls of the named functions.
+func (c collator) wrap(args []ir.Expr, functions ...string) (err error) {
+	for i := 0; i < len(functions) && err == nil; i++ {
+		args[i], err = c.callNamed(functions[i], args[i])
+	}
+	return err
 }

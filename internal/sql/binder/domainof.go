@@ -2,6 +2,7 @@ package binder
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -24,6 +25,9 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		if c, err := f.k.scope.find(e.Parts); err == nil && c != nil {
 			return f.ofColumn(c.from)
 		}
+		return f.variable(e).Domain
+	case *sql.Param:
+		return f.variable(e).Domain
 	case *sql.Collate:
 		return f.of(e.Arg)
 	case *sql.Coalesce:
@@ -36,8 +40,84 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 			results = append(results, w.Result)
 		}
 		return f.common(results)
-	case *sql.FuncCall, *sql.Subquery:
+	case *sql.FuncCall:
+		if e.Over != nil && len(e.Name) == 1 && slices.Contains(neighbourFuncs, e.Name[0]) && len(e.Args) > 0 && len(e.Args) < 3 {
+			return f.of(e.Args[0])
+		}
 		return f.k.b.domains[e]
+	case *sql.Field, *sql.Subquery:
+		return f.k.b.domains[e]
+	}
+	return 0
+}
+
+// neighbourFuncs are the window functions that return their argument's value in another row.
+var neighbourFuncs = []string{"lag", "lead", "first_value", "last_value", "nth_value"}
+
+// variable returns the routine's variable that an expression names, or the zero value.
+func (f domainFinder) variable(e sql.Expr) builtin.Variable {
+	var name sql.Name
+	switch e := e.(type) {
+	case *sql.Param:
+		name = sql.Name{"$" + strconv.Itoa(e.N)}
+	case *sql.ColumnRef:
+		name = e.Parts
+	}
+	if vars, ok := f.k.b.names.(parameterNames); ok && len(name) > 0 {
+		if v, err := vars.Variable(name); v != nil && err == nil {
+			return *v
+		}
+	}
+	return builtin.Variable{}
+}
+
+// rowRelation returns the relation or composite type whose row an expression is, or nil. x is the bound expression.
+func (f domainFinder) rowRelation(e sql.Expr, x ir.Expr) *catalog.Relation {
+	cat := f.k.b.env.Catalog
+	if cat == nil || !types.IsRow(x.Type().OID) {
+		return nil
+	}
+	if types.IsComposite(x.Type().OID) {
+		rel, _ := cat.CompositeByOID(x.Type().OID)
+		return rel
+	}
+	if cast, ok := e.(*sql.Cast); ok {
+		t, _ := ResolveDeclared(cast.Type, false, cat, f.k.b.env.SearchPath)
+		rel, _ := cat.ByOID(t.Row)
+		return rel
+	}
+	if ref, ok := e.(*sql.ColumnRef); ok {
+		if c, err := f.k.scope.find(ref.Parts); c != nil && c.row == nil || err != nil { // a column
+			return nil
+		}
+	}
+	if rel, ok := cat.ByOID(f.variable(e).Table); ok {
+		return rel
+	}
+	if ref, ok := e.(*sql.ColumnRef); ok && f.k.scope != nil {
+		if t, err := f.k.scope.table(ref.Parts); t != nil && err == nil {
+			return t.rel
+		}
+	}
+	return nil
+}
+
+// noteField records the domain of a row's field.
+func (f domainFinder) noteField(e *sql.Field, row ir.Expr) {
+	if rel := f.rowRelation(e.Arg, row); rel != nil {
+		if c, ok := rel.Column(e.Name); ok {
+			f.note(e, c.Domain)
+		}
+	}
+}
+
+// declaredType returns the domain or the table's row type for which x has another type, or 0.
+func (f domainFinder) declaredType(e sql.Expr, x ir.Expr) types.OID {
+	if domain := f.of(e); domain != 0 || x.Type().OID != types.RecordOID {
+		return domain
+	}
+	if rel := f.rowRelation(e, x); rel != nil {
+		return rel.RowType
 	}
 	return 0
 }

@@ -65,6 +65,7 @@ func (k *block) field(e *sql.Field) (ir.Expr, error) {
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)
 	}
+	domainFinder{k}.noteField(e, arg)
 	return collator{k}.selectField(arg, i, fields[i]), nil
 }
 

@@ -19,6 +19,11 @@ var (
 	patternOperators = strings.Fields("~~ !~~ ~~* !~~* ~ !~ ~* !~*")
 )
 
+// hasPadding reports whether a type is character(n) or an array of it.
+func hasPadding(t types.Type) bool {
+	return t.Mod >= 4 && (t.OID == types.BPCharOID || types.ElemOf(t.OID) == types.BPCharOID)
+}
+
 // padded returns a value of character(n) as a text of n characters, and any other unchanged.
 func (p padder) padded(x ir.Expr) ir.Expr {
 	t := x.Type()
@@ -63,6 +68,25 @@ func (p padder) arguments(function string, args []ir.Expr) {
 			args[i] = p.paddedElements(x)
 		}
 	}
+}
+
+// elementFuncs return elements of their arguments, alone or in an array.
+var elementFuncs = strings.Fields("array_cat array_append array_prepend array_remove array_replace array_fill trim_array unnest")
+
+// keepingLength returns the type of a function's result, with the length that all its elements of character(n) have.
+func keepingLength(fn *builtin.Func, args []ir.Expr, result types.Type) types.Type {
+	isCharacter := func(t types.Type) bool { return t.OID == types.BPCharOID || types.ElemOf(t.OID) == types.BPCharOID }
+	if !isCharacter(result) || fn.Routine != nil || !slices.Contains(elementFuncs, fn.Name) {
+		return result
+	}
+	for i, x := range args {
+		isSearched := i == 1 && (fn.Name == "array_remove" || fn.Name == "array_replace")
+		if t := x.Type(); isCharacter(t) && !isSearched && t.Mod != args[0].Type().Mod {
+			return result
+		}
+	}
+	result.Mod = args[0].Type().Mod
+	return result
 }
 
 // subject pads the left operand of a pattern match. A constant pattern that cannot notice keeps the column's index.

@@ -84,6 +84,9 @@ func typedParam(b *binder, n int, t types.Type) ir.Expr {
 		b.params = append(b.params, types.TextOID)
 	}
 	b.params[n-1] = t.OID
+	if hasPadding(t) {
+		return &ir.Param{N: n, Typ: t}
+	}
 	return &ir.Param{N: n, Typ: types.T(t.OID)}
 }
 

@@ -26,7 +26,7 @@ const (
 	ByProcessor                           // how the processor sums and rounds
 	// ByRelease marks the functions of package fixedmath, whose last digits depended on the processor until release 0.6.0.
 	ByRelease
-	// ByTextRules marks the padding of character(n), the greed of regular expressions and the folding of case under
+	// ByTextRules marks the padding of character(n), the order of jsonb, the greed of patterns and the folding of case under
 	// COLLATE "C", which were others until release 0.6.0.
 	ByTextRules
 

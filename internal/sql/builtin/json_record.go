@@ -11,7 +11,8 @@ type Field struct {
 	Name string
 	Type types.Type
 
-	Collation string // of a query's column, as in catalog.Column
+	Collation string    // of a query's column, as in catalog.Column
+	Domain    types.OID // likewise
 }
 
 // RecordsOf is a function that gives records for the columns that a query wants of it:

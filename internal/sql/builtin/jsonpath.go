@@ -53,9 +53,10 @@ func runPath(ctx *Context, a []types.Value, all bool) (items []types.JSON, found
 			return nil, false, false, types.Errorf("22023", "\"vars\" argument is not an object").
 				WithDetail("Jsonpath parameters should be encoded as key-value pairs of \"vars\" object.")
 		}
-		silent = a[3].AsBool()
+		silent, run.lastID = a[3].AsBool(), 1
 	}
-	run.quiet = silent
+	run.rootBase, run.varsBase = pathBase{document: target}, pathBase{document: run.vars, id: 1}
+	run.quiet, run.base = silent, &run.rootBase
 	out := &items
 	if !all && run.lax { // strict mode has to see all errors
 		out = nil

@@ -28,6 +28,7 @@ func compilePath(p *types.JSONPath) *compiledPath {
 func (c *compiledPath) visit(i *types.PathItem, inRootFilter bool, depth int) {
 	c.readsAll = c.readsAll || depth > maxPathDepth
 	for ; i != nil && !c.readsAll; i = i.Next {
+		c.readsAll = i.Str == "keyvalue" // its ids are offsets in the whole document
 		if i.Op == types.PathRoot || i.Op == types.PathCurrent && inRootFilter {
 			for i.Next != nil && i.Next.Op == types.PathFilter {
 				i = i.Next

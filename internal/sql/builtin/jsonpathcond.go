@@ -228,22 +228,11 @@ func (r *pathRun) keyValue(i *types.PathItem, v types.JSON, out *[]types.JSON) (
 	if len(v.Keys) == 0 {
 		return false, nil
 	}
-	id, ok := r.ids[&v.Keys[0]]
-	if !ok {
-		if r.ids == nil {
-			r.ids = map[*string]int64{}
-			if len(r.root.Keys) > 0 {
-				r.ids[&r.root.Keys[0]] = 0
-			}
-		}
-		if id, ok = r.ids[&v.Keys[0]]; !ok {
-			id = int64(len(r.ids))
-			r.ids[&v.Keys[0]] = id
-		}
-	}
+	id := r.base.idOf(v)
 	for n, key := range v.Keys {
 		pair := types.NewJSONObject([]string{"key", "value", "id"}, []types.JSON{{Kind: types.JSONString, Str: key}, v.Elems[n], numberJSON(id)})
-		ok, err := r.next(i, pair, out)
+		r.lastID++
+		ok, err := r.nextWithin(&pathBase{document: pair, id: r.lastID}, i, pair, out)
 		if found = found || ok; err != nil || ok && out == nil {
 			return found, err
 		}

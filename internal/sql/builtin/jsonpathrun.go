@@ -18,7 +18,10 @@ type pathRun struct {
 	quiet         bool // errors of the data are passed over
 	size          int  // of the innermost array with subscripts, -1 for none
 	depth         int
-	ids           map[*string]int64 // that .keyvalue() gives objects
+
+	rootBase, varsBase pathBase
+	base               *pathBase // that the current item is a part of
+	lastID             int64     // of a pathBase
 
 	ctx      *Context
 	steps    int
@@ -72,7 +75,7 @@ func (r *pathRun) item(i *types.PathItem, v types.JSON, out *[]types.JSON, unwra
 	}
 	switch i.Op {
 	case types.PathRoot:
-		return r.next(i, r.root, out)
+		return r.nextWithin(&r.rootBase, i, r.root, out)
 	case types.PathCurrent:
 		return r.next(i, r.current, out)
 	case types.PathLast:
@@ -81,6 +84,9 @@ func (r *pathRun) item(i *types.PathItem, v types.JSON, out *[]types.JSON, unwra
 		x, err := r.literal(i)
 		if err != nil {
 			return false, err
+		}
+		if i.Op == types.PathVariable {
+			return r.nextWithin(&r.varsBase, i, x, out)
 		}
 		return r.next(i, x, out)
 	case types.PathAnyItem:

@@ -269,7 +269,7 @@ func translateClass(p string, i int) (end int, class string) {
 }
 
 func regexpFuncs() map[string]evalFunc {
-	m := make(map[string]evalFunc)
+	m := asciiMatchFuncs()
 	for _, kind := range []string{"text", "name", "bpchar"} {
 		m[kind+"regexeq"], m[kind+"regexne"] = regexMatch("", false), regexMatch("", true)
 		m[kind+"icregexeq"], m[kind+"icregexne"] = regexMatch("i", false), regexMatch("i", true)

@@ -3,6 +3,7 @@ package builtin
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/types"
@@ -21,11 +22,35 @@ func sortKey(ctx *Context, a []types.Value) (types.Value, error) {
 		return types.Null, err
 	}
 	var total int64
-	return mapText(a[0], func(s string) (string, error) {
+	keyed := func(s string) (string, error) {
 		key, err := keyOf(ctx, keyer, s)
 		total += int64(len(key))
 		return key, cmp.Or(err, checkSize(total))
-	})
+	}
+	if a[0].Kind() != types.KindJSONB {
+		return mapText(a[0], keyed)
+	}
+	document, err := types.ParseJSON(a[0].AsText())
+	if err == nil {
+		err = keyStrings(&document, keyed)
+	}
+	return document.Value(), err
+}
+
+// keyStrings replaces the strings of a document by their sort keys. A member of an object becomes a pair of its name
+// and its value, under a number that keeps it in its place.
+func keyStrings(j *types.JSON, keyed func(string) (string, error)) (err error) {
+	if j.Kind == types.JSONString {
+		j.Str, err = keyed(j.Str)
+	}
+	for i, name := range j.Keys {
+		j.Elems[i] = types.JSON{Kind: types.JSONArray, Elems: []types.JSON{{Kind: types.JSONString, Str: name}, j.Elems[i]}}
+		j.Keys[i] = strconv.Itoa(i)
+	}
+	for i := 0; i < len(j.Elems) && err == nil; i++ {
+		err = keyStrings(&j.Elems[i], keyed)
+	}
+	return err
 }
 
 // keyOf makes a sort key, and takes the memory for a long one from the statements' share.

@@ -24,7 +24,7 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
-			if pads(e) || mayMixGreed(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
+			if pads(e) || mayMixGreed(e) || ordersJSON(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -42,10 +42,27 @@ func pads(c *Call) bool {
 	return ok && cast.Arg.Type().OID == types.BPCharOID
 }
 
+// ordersJSON reports whether a call makes the strings of a jsonb compare by language.
+func ordersJSON(c *Call) bool { return c.Fn.Name == builtin.SortKey && c.Typ.OID == types.JSONBOID }
+
 var frugalQuantifier = regexp.MustCompile(`[*+?}]\?`)
 
-var foldsUnderC = regexp.MustCompile(`(?is)\b(lower|upper|initcap)\s*\(.*collate\s+\S*(c"|posix"|ucs_basic)|` +
-	`(ilike|~~\*).*collate\s+\S*(c"|posix"|ucs_basic)|collate\s+\S*(c"|posix"|ucs_basic).*(ilike|~~\*)`)
+var foldsUnderC = regexp.MustCompile(`(?is)\b(lower|upper|initcap|regexp_\w+|substring)\s*\(.*collate\s+\S*(c"|posix"|ucs_basic)|` +
+	`(ilike|similar|~).*collate\s+\S*(c"|posix"|ucs_basic)|collate\s+\S*(c"|posix"|ucs_basic).*(ilike|similar|~)`)
+
+var (
+	declaresLength  = regexp.MustCompile(`(?i)\b(char|character|bpchar)\s*\(\s*\d`)
+	comparesOrSorts = regexp.MustCompile(`(?i)[^-#@<>=]>|<[^@>]|\border\s+by\b|\bbetween\b`)
+)
+
+// mayOrderJSON reports whether a routine that a call reaches may compare the strings of a jsonb by language.
+func mayOrderJSON(call *Call, f *catalog.Function) bool {
+	if order, _ := RoutineOf(call.Fn).Catalog.OrderOf(""); order.Bytewise() {
+		return false
+	}
+	hasJSON := slices.Contains(TypeOIDs(call.Args), types.JSONBOID) || strings.Contains(strings.ToLower(f.Source), "jsonb")
+	return hasJSON && comparesOrSorts.MatchString(f.Source)
+}
 
 // mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier.
 func mayMixGreed(c *Call) bool {
@@ -88,7 +105,8 @@ func routineInfluence(call *Call) builtin.Influence {
 	}
 	for _, f := range r.Catalog.Called(r.Function) {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
-		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) {
+		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) || declaresLength.MatchString(f.Source) ||
+			mayOrderJSON(call, f) {
 			found |= builtin.ByTextRules
 		}
 	}

@@ -216,7 +216,7 @@ func (q *Query) Fields() []builtin.Field {
 	}
 	out := make([]builtin.Field, len(q.Columns))
 	for i, c := range q.Columns {
-		out[i] = builtin.Field{Name: c.Name, Type: c.Type, Collation: c.Collation}
+		out[i] = builtin.Field{Name: c.Name, Type: c.Type, Collation: c.Collation, Domain: c.Domain}
 	}
 	return out
 }

@@ -78,7 +78,7 @@ func shapeOfRelation(rel *catalog.Relation) *shape {
 	s := &shape{}
 	for _, c := range rel.Visible() {
 		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type)
-		s.collations = append(s.collations, c.Collation)
+		s.collations, s.declared = append(s.collations, c.Collation), append(s.declared, c.Domain)
 	}
 	return s
 }

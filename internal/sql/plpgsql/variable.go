@@ -27,7 +27,8 @@ type shape struct {
 	names      []string
 	types      []types.Type
 	domains    []fieldDomain
-	collations []string // nil unless the fields are the columns of a relation or query
+	collations []string    // nil unless the fields are the columns of a relation or query
+	declared   []types.OID // likewise; the domain of each field or 0, whether or not assignments check it
 }
 
 // fieldDomain says that a field was declared with a domain.
@@ -71,7 +72,7 @@ func shapeOfColumns(columns []catalog.Column) *shape {
 			s.domains = append(s.domains, fieldDomain{i, c.Domain})
 		}
 		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type)
-		s.collations = append(s.collations, c.Collation)
+		s.collations, s.declared = append(s.collations, c.Collation), append(s.declared, c.Domain)
 	}
 	return s
 }
@@ -80,6 +81,7 @@ func shapeOfFields(fields []builtin.Field) *shape {
 	s := &shape{}
 	for _, f := range fields {
 		s.names, s.types, s.collations = append(s.names, f.Name), append(s.types, f.Type), append(s.collations, f.Collation)
+		s.declared = append(s.declared, f.Domain)
 	}
 	return s
 }
@@ -94,14 +96,14 @@ func shapeOfRecord(v types.Value) *shape {
 
 func (s *shape) equal(o *shape) bool {
 	return s == o || s != nil && o != nil && slices.Equal(s.types, o.types) && slices.Equal(s.names, o.names) &&
-		slices.Equal(s.collations, o.collations)
+		slices.Equal(s.collations, o.collations) && slices.Equal(s.declared, o.declared)
 }
 
 // variable describes field i to the binder.
 func (s *shape) variable(i, param int) builtin.Variable {
 	v := builtin.Variable{Name: s.names[i], Type: s.types[i], Param: param}
 	if s.collations != nil {
-		v.Collation = s.collations[i]
+		v.Collation, v.Domain = s.collations[i], s.declared[i]
 	}
 	return v
 }
@@ -213,9 +215,11 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 		found := v.shape.variable(i, b.param(d.index, i))
 		return &found, nil
 	case v.shape == nil:
-		return &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements, Collation: b.collation(d, v)}, nil
+		return &builtin.Variable{
+			Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements, Collation: b.collation(d, v), Domain: v.typ.Domain,
+		}, nil
 	}
-	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true}
+	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true, Table: v.typ.Row}
 	for i := range v.shape.names {
 		row.Fields = append(row.Fields, v.shape.variable(i, b.param(d.index, i)))
 	}

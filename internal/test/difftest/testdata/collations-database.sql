@@ -69,5 +69,35 @@ CREATE INDEX ON many (w);
 SELECT md5(string_agg(w, '')) FROM (SELECT w FROM many WHERE w > 'a' ORDER BY w LIMIT 500) s;
 ALTER TABLE many ALTER w TYPE int USING -i;
 SELECT min(w) FROM many;
+-- The strings inside jsonb have the database's order.
+CREATE TABLE doc (id int PRIMARY KEY, d jsonb, CHECK (d->'name' < '"zz"'));
+INSERT INTO doc VALUES (1, '{"name": "Zebra", "n": 2}'), (2, '{"name": "apple", "n": 10}'), (3, '{"name": "Étude", "n": 2.0}'), (4, '{"Name": "b", "n": 2}'),
+  (5, '{"name": "apple", "n": ["B"]}'), (6, '{"name": "Apple", "n": ["a"]}'), (7, '{"aaaa": null, "n": 2}'), (8, '[]'), (9, NULL);
+CREATE INDEX ON doc ((d->'name'));
+CREATE INDEX ON doc (d);
+CREATE INDEX ON doc (id) WHERE d->'name' > '"b"';
+SET enable_seqscan = off;
+SELECT id FROM doc ORDER BY d->'name', id;
+SELECT id FROM doc ORDER BY d DESC LIMIT 6;
+SELECT id FROM doc ORDER BY d->'n', id;
+SELECT id FROM doc WHERE d->'name' > '"b"';
+SELECT id FROM doc WHERE d->'name' BETWEEN '"a"' AND '"F"' OR d->'n' > '5' AND d->'name' = '"none"';
+--@ params "b"
+SELECT id FROM doc WHERE d->'name' <= $1;
+SELECT id FROM doc WHERE (d->'name', id) > ('"apple"', 2);
+SELECT id FROM doc WHERE d->'name' > ALL (SELECT d->'name' FROM doc WHERE id IN (2, 6));
+SELECT id FROM doc WHERE d->'name' IN (SELECT d->'name' FROM doc WHERE id = 2);
+SELECT a.id, b.id FROM doc a JOIN doc b ON a.d->'name' < b.d->'name' AND b.id = 3;
+SELECT DISTINCT d->'name' FROM doc ORDER BY 1;
+SELECT DISTINCT ON (d->'name') id FROM doc ORDER BY d->'name', id DESC LIMIT 3;
+SELECT d->'name', count(*) FROM doc GROUP BY 1 ORDER BY 1;
+SELECT jsonb_agg(d->'name' ORDER BY d->'name'), jsonb_agg(DISTINCT d->'name'), array_agg(DISTINCT d->'name' ORDER BY d->'name' DESC) FROM doc;
+SELECT id, rank() OVER (ORDER BY d->'name'), count(*) OVER (PARTITION BY d->'n') FROM doc ORDER BY id;
+SELECT d->'name' FROM doc UNION SELECT '"m"' ORDER BY 1;
+SELECT id FROM (SELECT * FROM doc ORDER BY d->'name' LIMIT 4) s ORDER BY d->'name' DESC, id;
+SELECT rank('"b"'::jsonb) WITHIN GROUP (ORDER BY d->'name') FROM doc;
+CREATE VIEW named AS SELECT id FROM doc WHERE d->'name' > '"b"' ORDER BY d->'name';
+SELECT pg_get_viewdef('named');
+SELECT array_agg(id) FROM named;
 --@ session a
 DROP DATABASE diff_english WITH (FORCE);

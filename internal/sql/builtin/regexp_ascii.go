@@ -1,0 +1,62 @@
+package builtin
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// Under the collation "C" no character beyond ASCII has a case or a class. For a match they are moved, in their order,
+// to planes of Unicode that are not assigned. Each of these functions takes a text or an array of texts.
+const (
+	ASCIISubject = ASCIICase + "subject" // moves the characters
+	ASCIIRegexp  = ASCIICase + "regexp"  // also those that a regular expression has as escapes
+	ASCIIResult  = ASCIICase + "result"  // moves them back
+)
+
+// Planes 0 to 3 are moved by planeShift. Planes 4 to 7, which make room, are moved as far.
+const planeShift = 0x40000
+
+func moveOut(r rune) rune {
+	if r >= utf8.RuneSelf && r < 2*planeShift {
+		return r + planeShift
+	}
+	return r
+}
+
+func moveBack(r rune) rune {
+	if r >= planeShift+utf8.RuneSelf && r < 3*planeShift {
+		return r - planeShift
+	}
+	return r
+}
+
+var escapedCharacter = regexp.MustCompile(`(?s)\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|x[[:xdigit:]]{2}|.)`)
+
+func moveEscapesOut(pattern string) string {
+	return escapedCharacter.ReplaceAllStringFunc(pattern, func(escape string) string {
+		code, err := strconv.ParseInt(escape[2:], 16, 32)
+		if err != nil || code < utf8.RuneSelf {
+			return escape
+		}
+		return fmt.Sprintf(`\U%08x`, moveOut(rune(code)))
+	})
+}
+
+func onEachText(change func(string) string) evalFunc {
+	return func(_ *Context, a []types.Value) (types.Value, error) {
+		return mapText(a[0], func(s string) (string, error) { return change(s), nil })
+	}
+}
+
+func asciiMatchFuncs() map[string]evalFunc {
+	return map[string]evalFunc{
+		ASCIISubject: onEachText(func(s string) string { return strings.Map(moveOut, s) }),
+		ASCIIRegexp:  onEachText(func(s string) string { return moveEscapesOut(strings.Map(moveOut, s)) }),
+		ASCIIResult:  onEachText(func(s string) string { return strings.Map(moveBack, s) }),
+	}
+}
