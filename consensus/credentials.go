@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -23,8 +22,6 @@ type Credentials struct {
 	Dialer interface {
 		Dial(ctx context.Context, addr string) (net.Conn, error)
 	}
-	// Pace returns the pause between two checks of the member in use, which is at least 250 ms. It may be nil.
-	Pace func() time.Duration
 }
 
 // ErrRefused says that a member does not accept a client's token.

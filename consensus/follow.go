@@ -44,7 +44,7 @@ func (c Credentials) Follow(endpoints []string, cluster string, log *slog.Logger
 				if one, err := c.dialOne([]string{endpoint}, cluster); err == nil {
 					known = append(known, endpoint)
 					m.add(one)
-					m.attend(ctx, one)
+					m.threads.Go(func() { m.touch(ctx, one) })
 				}
 			}
 		})
@@ -55,8 +55,8 @@ func (c Credentials) Follow(endpoints []string, cluster string, log *slog.Logger
 // endpoints returns the client addresses of the members of a store that is not stale. It returns
 // none for a single member, which may be configured under another address than it advertises.
 func (m *members) endpoints(ctx context.Context) (endpoints []string) {
-	s := m.answering()
-	if s == nil {
+	s, err := m.responsive(ctx)
+	if err != nil {
 		return nil
 	}
 	list, err := s.Members(ctx)
@@ -74,9 +74,6 @@ func (m *members) endpoints(ctx context.Context) (endpoints []string) {
 func (m *members) touch(ctx context.Context, one *etcdStore) {
 	stale, name := false, strings.Join(one.client.Endpoints(), ",")
 	every(ctx, touchEvery, func(ctx context.Context) {
-		if !stale && one == m.answering() {
-			return // check calls it
-		}
 		_, err := one.probe(ctx)
 		if errors.Is(err, ErrStale) && !stale {
 			_, err = one.Get(ctx, serialKey) // a follower may just lag

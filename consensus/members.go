@@ -9,7 +9,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc/connectivity"
 
 	"github.com/heliosdb/helios/internal/base/retry"
 )
@@ -17,8 +16,8 @@ import (
 const (
 	// hedgeAfter is how long a read waits for one member before it asks the next one, too.
 	hedgeAfter = 100 * time.Millisecond
-	// probeEvery is how often the member in use is checked, unless Credentials.Pace says less often, and
-	// touchEvery how often the others are called to keep their connections ready.
+	// probeEvery is how often the member in use is checked, and touchEvery how often the others are
+	// called to keep their connections ready.
 	probeEvery = 250 * time.Millisecond
 	touchEvery = time.Second
 )
@@ -30,13 +29,11 @@ const (
 // current member. A write is sent once, to a member that has just answered: a repeated
 // compare-and-set could report a conflict with itself.
 //
-// Threads: one that probes the current member, and two for each member, which call it now and then
-// and watch its connection. Close waits for them.
+// Threads: one that probes the current member, and one for each member that calls it now and then.
+// Close waits for them.
 type members struct {
 	seen    *highWater
 	log     *slog.Logger
-	pace    func() time.Duration // may be nil
-	broken  chan struct{}        // signalled when a connection has broken
 	stop    context.CancelFunc
 	threads sync.WaitGroup
 
@@ -44,7 +41,6 @@ type members struct {
 		sync.Mutex
 		all     []*etcdStore // only appended to
 		current int
-		answers bool            // the last check has succeeded
 		tenure  context.Context // ends when another member becomes the current one, or none answers
 		depose  context.CancelFunc
 	}
@@ -55,7 +51,7 @@ func connectMembers(c Credentials, endpoints []string, cluster string, seen *hig
 	if len(endpoints) == 0 {
 		return nil, errors.New("consensus: no endpoints")
 	}
-	m := &members{seen: seen, pace: c.Pace, broken: make(chan struct{}, 1), stop: func() {}}
+	m := &members{seen: seen, stop: func() {}}
 	m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
 	for _, endpoint := range endpoints {
 		one, err := c.dialOne([]string{endpoint}, cluster)
@@ -92,69 +88,19 @@ func dialMembers(c Credentials, endpoints []string, cluster string) (Store, erro
 // start starts the threads, and returns the context that Close ends.
 func (m *members) start() (ctx context.Context) {
 	ctx, m.stop = context.WithCancel(context.Background())
-	m.threads.Go(func() { m.keepChecking(ctx) })
+	m.threads.Go(func() { every(ctx, probeEvery, m.check) })
 	for _, one := range m.all() {
-		m.attend(ctx, one)
+		m.threads.Go(func() { m.touch(ctx, one) })
 	}
 	return ctx
-}
-
-// attend starts the threads of one member.
-func (m *members) attend(ctx context.Context, one *etcdStore) {
-	m.threads.Go(func() { m.touch(ctx, one) })
-	m.threads.Go(func() { m.reportBreaks(ctx, one) })
-}
-
-// reportBreaks signals m.broken whenever the connection to a member breaks, until ctx ends. A store is not
-// replaced without that, so a check finds it out however long the pauses are.
-func (m *members) reportBreaks(ctx context.Context, one *etcdStore) {
-	conn := one.client.ActiveConnection()
-	for was := conn.GetState(); conn.WaitForStateChange(ctx, was); was = conn.GetState() {
-		if was == connectivity.Ready {
-			select {
-			case m.broken <- struct{}{}:
-			default:
-			}
-		}
-	}
-}
-
-// keepChecking checks periodically, and at once when a connection has broken, until ctx ends.
-func (m *members) keepChecking(ctx context.Context) {
-	for {
-		pause := probeEvery
-		if m.pace != nil && m.answering() != nil {
-			pause = max(pause, m.pace())
-		}
-		select {
-		case <-time.After(retry.UntilTick(pause)):
-		case <-m.broken:
-		case <-ctx.Done():
-			return
-		}
-		m.check(ctx)
-	}
-}
-
-// answering returns the current member, or nil unless the last check has succeeded.
-func (m *members) answering() *etcdStore {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.mu.answers {
-		return nil
-	}
-	return m.mu.all[m.mu.current]
 }
 
 // check restarts the watches if no member answers. etcd's client would resume them at their last
 // revision, which a store that was replaced meanwhile may not reach for days.
 func (m *members) check(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, touchEvery)
-	defer cancel()
-	_, err := m.responsive(ctx)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.mu.answers = err == nil; err != nil {
+	if _, err := m.responsive(ctx); err != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
 		m.mu.depose()
 		m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
 	}
@@ -162,7 +108,7 @@ func (m *members) check(ctx context.Context) {
 
 // every calls f with pauses between until ctx ends. Each call has touchEvery at most.
 func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
-	for retry.Tick(ctx, pause) == nil {
+	for retry.Sleep(ctx, pause) == nil {
 		limited, cancel := context.WithTimeout(ctx, touchEvery)
 		f(limited)
 		cancel()

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // relay passes connections on to an address. While frozen it takes bytes and passes none on, as a
@@ -158,61 +155,4 @@ func TestReadBesideRemovedMember(t *testing.T) {
 			t.Errorf("when all members fail: %v, want ErrStale", err)
 		}
 	})
-}
-
-// awaitAnswering waits until the last check of m has had a result.
-func awaitAnswering(t *testing.T, m *members, want bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for (m.answering() != nil) != want {
-		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
-			t.Fatalf("the checks never found that answering is %v", want)
-		}
-	}
-}
-
-// TestBrokenConnectionIsChecked: a store that stops may come back as another one, so the watches start
-// again, and the checks look for its return, however slow their pace is.
-func TestBrokenConnectionIsChecked(t *testing.T) {
-	member, err := OpenEmbedded(t.Context(), loneOptions(t, Options{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := member.Address()
-	store, err := Credentials{Pace: func() time.Duration { return 24 * time.Hour }}.Follow([]string{addr}, "test", slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
-	m := store.(*members)
-	awaitAnswering(t, m, true)
-	_, tenure := m.current()
-	member.Close()
-	awaitAnswering(t, m, false)
-	if tenure.Err() == nil {
-		t.Error("the watches go on at the revision of a store that has stopped")
-	}
-	openLone(t, Options{Listen: addr, ListenPeers: "127.0.0.1:0"})
-	awaitAnswering(t, m, true)
-}
-
-// TestChecksLeaveFrozenMember: a process that only watches, as a standby does, leaves a silent member too.
-func TestChecksLeaveFrozenMember(t *testing.T) {
-	member := openLone(t, Options{})
-	relays := []*relay{newRelay(t, member.Address()), newRelay(t, member.Address())}
-	store, err := dialMembers(Credentials{Pace: func() time.Duration { return time.Second }}, []string{relays[0].addr, relays[1].addr}, "test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
-	m := store.(*members)
-	awaitAnswering(t, m, true)
-	current, tenure := m.current()
-	relays[current].frozen.Store(true)
-	select {
-	case <-tenure.Done():
-	case <-time.After(time.Minute):
-		t.Error("the watches stay with a frozen member")
-	}
 }

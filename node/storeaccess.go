@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/heliosdb/helios/consensus"
 )
@@ -20,7 +19,6 @@ func (w World) storeCredentials() consensus.Credentials {
 	}
 	if w.links != nil {
 		c.Dialer = w.links.dialer
-		c.Pace = func() time.Duration { return w.links.dialer.Silence() / 2 } // a tenth of a lease
 	}
 	return c
 }

@@ -75,11 +75,8 @@ func (d *Dialer) SetSilence(silence time.Duration) {
 	}
 }
 
-// Silence returns what SetSilence has set.
-func (d *Dialer) Silence() time.Duration { return time.Duration(d.silence.Load()) }
-
 // step is the unit of all times here: a quarter of the silence.
-func (d *Dialer) step() time.Duration { return d.Silence() / 4 }
+func (d *Dialer) step() time.Duration { return time.Duration(d.silence.Load()) / 4 }
 
 // wary reports whether some member has recently looked for a detour. Links are often cut together, and one commit may
 // need several in turn, so the dialer then suspects a link sooner.
