@@ -13,7 +13,7 @@ func TestQueuedBatchesAreCounted(t *testing.T) {
 	w := newWorld(t, 1)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id int PRIMARY KEY, pad text)")
-	c.must("INSERT INTO t SELECT g, repeat('x', 1000) FROM generate_series(1, 600) g")
+	c.must("INSERT INTO t SELECT g, repeat('x', 40000) FROM generate_series(1, 60) g") // one row is counted under any thresholds
 	free := func() int { return new(readahead.Part).BatchBytes(math.MaxInt, 1) }
 	before := free()
 	for _, end := range []string{"CLOSE c", "MOVE ALL IN c", "ROLLBACK"} {
