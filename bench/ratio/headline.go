@@ -31,6 +31,7 @@ type field struct {
 	oneShard, threeShards *server
 	replicated            *server
 	alone, citus          *server // nil unless they take part
+	citusVersion          string
 }
 
 func (f *field) all() []*server {
@@ -42,8 +43,27 @@ func (f *field) nameOf(s *server) string {
 	return map[*server]string{f.oneShard: oneShardName, f.threeShards: threeShardsName, f.replicated: replicatedName, f.alone: aloneName, f.citus: citusName}[s]
 }
 
+// of returns the servers that take part in a workload.
+func (f field) of(b benchmark) *field {
+	if b.everyday {
+		f.alone = nil
+	} else {
+		f.citus = nil
+	}
+	return &f
+}
+
 func startField(ctx context.Context, w *world) (f *field, err error) {
 	f = &field{}
+	if w.o.citus != "" {
+		if f.citus, f.citusVersion, err = foreignCitus(ctx, w.o.citus); err != nil {
+			return nil, fmt.Errorf("-citus: %w", err)
+		}
+		f.citus.shardKeys = transactionKeys
+	}
+	if f.alone, err = w.start(ctx, "postgres"); err != nil {
+		return nil, err
+	}
 	if f.threeShards, err = w.start(ctx, standardSetup); err != nil {
 		return nil, err
 	}
@@ -51,6 +71,7 @@ func startField(ctx context.Context, w *world) (f *field, err error) {
 		return nil, err
 	}
 	cluster := f.threeShards
+	cluster.shardKeys = transactionKeys
 	f.oneShard = &server{name: autoSetup, url: strings.Replace(cluster.url, "/heliosdb", "/grouped", 1), pids: cluster.pids, loaded: map[string]bool{}}
 	return f, execute(ctx, cluster.url, "CREATE DATABASE grouped", "ALTER DATABASE grouped SET helios.default_strategy = 'auto'",
 		"CALL helios.set_auto_placement('pause')") // no table leaves its group in the middle of the rounds
@@ -62,6 +83,7 @@ type benchmark struct {
 	lower      bool // a smaller figure is better
 	once       bool // too slow to warm up and repeat
 	brief      bool // the README shows it too
+	everyday   bool // Citus takes part, instead of PostgreSQL without a standby
 	// enter loads the data and returns the contenders.
 	enter func(context.Context, options, *field) ([]*contender, error)
 }
@@ -79,10 +101,7 @@ func headline(ctx context.Context, w *world, pages []string) error {
 	if err != nil {
 		return err
 	}
-	if f.alone, err = w.start(ctx, "postgres"); err != nil {
-		return err
-	}
-	list := workloads(w.o)
+	list := append(transactionWorkloads(), workloads(w.o)...)
 	if err := execute(ctx, f.replicated.url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
 		if len(pages) > 0 {
 			return fmt.Errorf("the vector rows need HELIOS_DATA and a PostgreSQL with pgvector (%v); without -write, the other rows are printed", err)
@@ -96,11 +115,11 @@ func headline(ctx context.Context, w *world, pages []string) error {
 	}
 	unsteady := checkSteady(results)
 	for _, page := range pages {
-		tables := searchTable(results) + "\n" + statementTable(results)
+		tables := searchTable(results) + "\n" + peerTable(results, isEveryday) + "\n" + statementTable(results)
 		if filepath.Base(page) == "README.md" {
-			tables = briefTable(results)
+			tables = peerTable(results, isBrief)
 		}
-		if err := replaceTable(page, tables+"\n"+provenance(w.o, unsteady != nil)); err != nil {
+		if err := replaceTable(page, tables+"\n"+provenance(w.o, f.citusVersion, unsteady != nil)); err != nil {
 			return err
 		}
 	}
@@ -113,7 +132,7 @@ func (f *field) measure(ctx context.Context, o options, list []benchmark) (resul
 		if !o.run.MatchString(b.name) {
 			continue
 		}
-		r, err := b.measure(ctx, o, f)
+		r, err := b.measure(ctx, o, f.of(b))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", b.name, err)
 		}

@@ -7,7 +7,7 @@
 //	go run ./bench/ratio -run 'item=select' -seconds 5    # some, longer
 //	go run ./bench/ratio -save baseline                   # also to bench/results/DATE-baseline.md
 //	go run ./bench/ratio -headline                        # the table of "make performance"
-//	go run ./bench/ratio -transactions -citus URL         # one shard beside PostgreSQL, three beside Citus
+//	go run ./bench/ratio -headline -citus URL             # with Citus beside three shards
 //	go run ./bench/ratio -soak 30m                        # a mixed load on Helios alone, step by step
 //	go run ./bench/ratio -leave                           # TPC-B while its largest table leaves its group
 //
@@ -52,9 +52,7 @@ type options struct {
 	write    string // pages
 	soak     time.Duration
 	leave    bool
-
-	transactions bool
-	citus        string // connection string
+	citus    string // connection string
 }
 
 func main() {
@@ -70,7 +68,7 @@ func main() {
 func parseOptions() (o options, err error) {
 	run := flag.String("run", "", "run only items whose name matches this regular expression")
 	flag.IntVar(&o.rounds, "rounds", 4, "how often each side runs an item")
-	flag.IntVar(&o.stretch, "stretch", 3, "with -headline or -transactions: run up to this many times -rounds while the rounds disagree")
+	flag.IntVar(&o.stretch, "stretch", 3, "with -headline: run up to this many times -rounds while the rounds disagree")
 	flag.IntVar(&o.seconds, "seconds", 2, "length of one run")
 	flag.IntVar(&o.rows, "rows", 1_000_000, "rows of the large table; the small one has a tenth")
 	flag.IntVar(&o.vectors, "vectors", 30_000, "rows of each made-up table of vectors")
@@ -84,11 +82,10 @@ func parseOptions() (o options, err error) {
 	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
 	flag.DurationVar(&o.soak, "soak", 0, "run a mixed load on three shards for so long, at least 30s, and fail if its rate decays")
 	flag.BoolVar(&o.leave, "leave", false, "run TPC-B on -rows accounts while they leave their group, and fail below half its rate")
-	flag.BoolVar(&o.transactions, "transactions", false, "measure six everyday transactions: one shard against PostgreSQL, and three against -citus")
-	flag.StringVar(&o.citus, "citus", "", "with -transactions: connection string of a running Citus' coordinator; the workloads replace their tables there")
+	flag.StringVar(&o.citus, "citus", "", "with -headline: connection string of a running Citus' coordinator; the workloads replace their tables there")
 	flag.Parse()
-	if o.citus != "" && !o.transactions || o.transactions && (o.headline || o.leave || o.soak != 0 || o.peer != "" || o.save != "") {
-		return o, errors.New("-citus needs -transactions, which excludes -headline, -leave, -soak, -peer and -save")
+	if o.citus != "" && !o.headline {
+		return o, errors.New("-citus needs -headline")
 	}
 	if o.leave && (o.soak != 0 || o.headline) {
 		return o, errors.New("-leave excludes -soak and -headline")
@@ -130,9 +127,6 @@ func compare(ctx context.Context, o options) (err error) {
 	}
 	if o.leave {
 		return leave(ctx, w)
-	}
-	if o.transactions {
-		return transactions(ctx, w)
 	}
 	if o.headline {
 		return headline(ctx, w, strings.Fields(o.write))

@@ -123,7 +123,7 @@ func (w *world) start(ctx context.Context, kind string) (s *server, err error) {
 	switch foreign := cmp.Or(w.o.peer, os.Getenv("HELIOS_BENCH_POSTGRES")); {
 	case !strings.HasPrefix(kind, "postgres"):
 		s, err = startHelios(ctx, w.o, dir, kind)
-	case foreign != "" && !w.o.headline && !w.o.transactions:
+	case foreign != "" && !w.o.headline:
 		s, err = foreignPostgres(ctx, foreign)
 	default:
 		s, err = startPostgres(ctx, w.o, dir, kind == "postgres+standby")

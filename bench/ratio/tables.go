@@ -100,11 +100,11 @@ func searchTable(results []result) string {
 	return table
 }
 
-// statementTable has a row for each workload that is no search.
+// statementTable has a row for each workload that is neither a search nor an everyday transaction.
 func statementTable(results []result) string {
 	table := tableRow("workload", aloneName, replicatedName, oneShardName, "ratio", threeShardsName, "ratio") + "|---|--:|--:|--:|--:|--:|--:|\n"
 	for _, r := range results {
-		if one, three := r.named(oneShardName), r.named(threeShardsName); !r.isSearch() {
+		if one, three := r.named(oneShardName), r.named(threeShardsName); !r.isSearch() && !r.everyday {
 			table += tableRow(r.name+", "+r.unit, figureCell(r.named(aloneName)), figureCell(r.baseline()),
 				figureCell(one), r.ratioCell(one), figureCell(three), r.ratioCell(three))
 		}
@@ -112,22 +112,16 @@ func statementTable(results []result) string {
 	return table
 }
 
-// briefTable is the README's, with one ratio a row.
-func briefTable(results []result) string {
-	table := tableRow("per second", "Helios on", "Helios", "PostgreSQL", "ratio") + "|---|---|--:|--:|--:|\n"
-	for _, r := range results {
-		if one, three := r.named(oneShardName), r.named(threeShardsName); r.brief {
-			table += tableRow(r.name, "one shard", figureCell(one), figureCell(r.baseline()), r.ratioCell(one))
-			table += tableRow("", "three shards", figureCell(three), figureCell(r.baseline()), r.ratioCell(three))
-		}
-	}
-	return table
-}
+func isBrief(r result) bool    { return r.brief }
+func isEveryday(r result) bool { return r.everyday }
 
-// transactionTable compares one shard with PostgreSQL, and three shards with Citus.
-func transactionTable(results []result) string {
+// peerTable compares one shard with PostgreSQL, and three shards with Citus, in the workloads that it shows.
+func peerTable(results []result, shows func(result) bool) string {
 	table := tableRow("per second", oneShardName, "PostgreSQL", "ratio", "three shards", citusName, "ratio") + "|---|--:|--:|--:|--:|--:|--:|\n"
 	for _, r := range results {
+		if !shows(r) {
+			continue
+		}
 		one, three, citus := r.named(oneShardName), r.named(threeShardsName), r.named(citusName)
 		table += tableRow(r.name, figureCell(one), figureCell(r.baseline()), r.ratioCell(one), figureCell(three), figureCell(citus), r.peerCell(three, citus))
 	}
@@ -135,7 +129,7 @@ func transactionTable(results []result) string {
 }
 
 // provenance names the build and the machine of a table, and explains unsteadyMark if the table may have it.
-func provenance(o options, unsteady bool) string {
+func provenance(o options, citus string, unsteady bool) string {
 	version := func(program string, args ...string) string {
 		out, err := exec.Command(program, args...).Output()
 		if err != nil {
@@ -146,6 +140,9 @@ func provenance(o options, unsteady bool) string {
 	postgres := strings.Fields(version(filepath.Join(o.postgres, "postgres"), "--version"))
 	text := fmt.Sprintf("Commit `%s` and PostgreSQL %s on %d cores; medians of at least %d interleaved rounds.",
 		version("git", "rev-parse", "--short=8", "HEAD"), postgres[min(2, len(postgres)-1)], runtime.NumCPU(), o.rounds)
+	if citus != "" {
+		text += " Citus is " + citus + "."
+	}
 	if unsteady {
 		text += fmt.Sprintf("%s marks a figure whose earlier and later rounds differ by more than %.0f %%.", unsteadyMark, 100*(disagreement-1))
 	}

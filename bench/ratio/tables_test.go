@@ -29,7 +29,7 @@ func TestTables(t *testing.T) {
 		table, row string
 		lines      int
 	}{
-		{briefTable(results), "| search | one shard | 4,000 | 2,000 | **2.0** |\n|  | three shards | 1,000 † | 2,000 | **0.50** † |\n", 4},
+		{peerTable(results, isBrief), "| search | 4,000 | 2,000 | **2.0** | 1,000 † |  |  |\n", 3},
 		{searchTable(results), "| search | one shard | recall_target = 0.9 | 0.960 | 0.50 | 4,000 | **2.0** |\n", 7},
 		{statementTable(results), "| scan, ms | 0.500 | 2,470,000 | 100 | **25,000** | 1,230 | **2,000** |\n", 3},
 	} {
@@ -39,7 +39,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-func TestTransactionTable(t *testing.T) {
+func TestPeerTable(t *testing.T) {
 	helios := &server{}
 	all := []*contender{
 		{name: oneShardName, server: helios, figures: []float64{800}},
@@ -47,7 +47,7 @@ func TestTransactionTable(t *testing.T) {
 		{name: replicatedName, server: &server{name: "postgres+standby"}, figures: []float64{1000}},
 		{name: citusName, server: &server{name: citusName}, figures: []float64{100, 300}},
 	}
-	got := transactionTable([]result{{benchmark{name: "with"}, all}, {benchmark{name: "without"}, all[:3]}})
+	got := peerTable([]result{{benchmark{name: "with", everyday: true}, all}, {benchmark{name: "without", everyday: true}, all[:3]}}, isEveryday)
 	want := "| with | 800 | 1,000 | **0.80** | 600 | 200 † | **3.0** † |\n| without | 800 | 1,000 | **0.80** | 600 |  |  |\n"
 	if !strings.HasSuffix(got, want) {
 		t.Errorf("want the rows\n%sgot\n%s", want, got)

@@ -18,7 +18,7 @@ var transactionKeys = map[string]string{
 func transactionWorkloads() []benchmark {
 	const clients = 8
 	pick := fmt.Sprintf("\\set tenant random(1, %d)\n\\set thread random(1, %d)\n", chatTenants, tenantThreads)
-	return []benchmark{
+	list := []benchmark{
 		throughput("point select", accounts, reads, clients, pointSelect),
 		throughput("20 rows by an index", chat, reads, clients, pick+latestMessages),
 		throughput("a tenant's list with counts", chat, reads, clients, pick+threadList),
@@ -26,6 +26,10 @@ func transactionWorkloads() []benchmark {
 		throughput("a tenant's transaction", chat, writes, clients, pick+postMessage),
 		throughput("pgbench TPC-B", bank, writes, clients, transaction(tellerAndBranch)),
 	}
+	for i := range list {
+		list[i].everyday, list[i].brief = true, true
+	}
+	return list
 }
 
 // The statements of a chat application.
@@ -69,30 +73,3 @@ var chat = dataset{"chat", func(ctx context.Context, _ options, s *server) error
 	return execute(ctx, s.url, "CREATE INDEX ON threads (tenant, changed)", "CREATE INDEX ON messages (tenant, thread, sent)",
 		"ANALYZE threads", "ANALYZE messages", "CHECKPOINT")
 }}
-
-// transactions measures the everyday transactions, and prints their table. It fails afterwards if a contender's
-// rounds disagree.
-func transactions(ctx context.Context, w *world) error {
-	var citus *server
-	var citusNote string
-	if w.o.citus != "" {
-		s, version, err := foreignCitus(ctx, w.o.citus)
-		if err != nil {
-			return fmt.Errorf("-citus: %w", err)
-		}
-		s.shardKeys = transactionKeys
-		citus, citusNote = s, " Citus is "+version+"."
-	}
-	f, err := startField(ctx, w)
-	if err != nil {
-		return err
-	}
-	f.citus, f.threeShards.shardKeys = citus, transactionKeys
-	results, err := f.measure(ctx, w.o, transactionWorkloads())
-	if err != nil {
-		return err
-	}
-	unsteady := checkSteady(results)
-	fmt.Printf("\n%s\n%s%s\n", transactionTable(results), provenance(w.o, unsteady != nil), citusNote)
-	return unsteady
-}

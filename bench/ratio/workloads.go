@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// workloads lists the rows of the headline table, except those that need pgvector.
+// workloads lists the rows of the headline table, except the everyday transactions and those that need pgvector.
 func workloads(o options) []benchmark {
 	latency := func(name, script string) benchmark {
 		return benchmark{
@@ -31,11 +31,8 @@ func workloads(o options) []benchmark {
 	}
 	brief := func(b benchmark) benchmark { b.brief = true; return b }
 	return []benchmark{
-		brief(throughput("point select", accounts, reads, 8, pointSelect)),
 		throughput("point select", accounts, reads, 32, pointSelect),
-		throughput("single-row update", accounts, writes, 8, singleUpdate),
 		throughput("pgbench simple-update", bank, writes, 8, transaction("")),
-		brief(throughput("pgbench TPC-B", bank, writes, 8, transaction(tellerAndBranch))),
 		brief(throughput("job queue with SKIP LOCKED", queue, writes, 4, queueScript)),
 		throughput("order entry after TPC-C", orderEntry, writes, 8, orderEntryScript),
 		{name: "COPY", unit: "rows per second", enter: onEachServer(dataset{}, writes, repeated(func(ctx context.Context, _ options, s *server) (float64, error) {
