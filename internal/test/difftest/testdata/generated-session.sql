@@ -32,7 +32,7 @@ SET app.writer = 'c';
 ALTER TABLE entry ALTER id TYPE numeric;
 ALTER TABLE entry DROP CONSTRAINT entry_pkey, ADD PRIMARY KEY (id);
 ALTER TABLE entry DROP CONSTRAINT entry_pkey;
-ALTER TABLE entry ADD later text GENERATED ALWAYS AS (stamp(id)) STORED;
+ALTER TABLE entry ADD later text GENERATED ALWAYS AS (stamp(n)) STORED;
 SELECT left(mark, 1), left(later, 1), routed, count(*) FROM entry GROUP BY 1, 2, 3;
 CREATE TABLE retyped (id int PRIMARY KEY, n int, mark text GENERATED ALWAYS AS (stamp(n)) STORED);
 INSERT INTO retyped VALUES (1, 1), (2, 2), (3, 3);
