@@ -33,6 +33,10 @@ type checkpointState struct {
 // frozenKept is how long an unused checkpoint state is kept.
 var frozenKept = threshold.Of("shard.frozenKept", 5*time.Minute, 20*time.Second, time.Minute)
 
+// frozenKeptFromErasure replaces frozenKept when the state may keep rows that are to be erased. A running comparison
+// pauses for less.
+const frozenKeptFromErasure = 20 * time.Second
+
 // Checkpoint logs a record at which all nodes of the shard keep their state for comparison, and returns the
 // LSN of that state.
 func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
@@ -85,11 +89,11 @@ func (s *Shard) closeCheckpointIfUnused(f *checkpointState) {
 	}
 }
 
-// discardIdleCheckpoint discards the checkpoint state if nobody has used it for frozenKept.
-func (s *Shard) discardIdleCheckpoint() {
+// discardIdleCheckpoint discards the checkpoint state if nobody has used it for some time.
+func (s *Shard) discardIdleCheckpoint(idle time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.mu.checkpoint; f != nil && f.users == 0 && time.Since(f.used) > frozenKept {
+	if f := s.mu.checkpoint; f != nil && f.users == 0 && time.Since(f.used) > idle {
 		s.discardCheckpoint()
 	}
 }

@@ -101,6 +101,7 @@ func erase(ctx context.Context, s *Shard, request shardproto.Erasure) (done shar
 	if err := e.awaitHorizon(ctx, needed); err != nil {
 		return done, err
 	}
+	s.discardIdleCheckpoint(frozenKeptFromErasure)
 	s.collector.round(s, false) // which also releases dropped branches, and purges retired prefixes
 	done.Horizon, err = e.rewrite(ctx)
 	if errors.Is(err, storage.ErrFilesInUse) {

@@ -105,3 +105,20 @@ func TestVacuumFullNamesWhatKeepsRows(t *testing.T) {
 		}
 	})
 }
+
+// A finished comparison of the nodes keeps no rows.
+func TestVacuumFullAfterComparison(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openSQL(t, vfs.NewMem())
+		defer closeShard(t, db.Shard)
+		s := db.session()
+		s.run("CREATE TABLE v (k int PRIMARY KEY, body text); INSERT INTO v VALUES (1, '" + leaver + "')")
+		mustFlush(t, db)
+		_, err := db.Checkpoint(t.Context())
+		succeed(t, err)
+		s.run("DELETE FROM v")
+		if got := db.keepers(t, "v"); got != "" || db.filesWithLeaver(t) != nil {
+			t.Errorf("%q keeps the rows in %v", got, db.filesWithLeaver(t))
+		}
+	})
+}
