@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,9 @@ type slogCore struct {
 // repeatsPerMinute bounds how often one message is logged. While a member is down, the leader warns of each
 // heartbeat that it drops.
 const repeatsPerMinute = 5
+
+// noTermYet ends the error with which a new member fails to record its storage version. It tries again by itself.
+const noTermYet = "missing term information"
 
 // newLogCore returns a slogCore that drops a message's repeats beyond repeatsPerMinute, whatever their fields.
 func newLogCore(log *slog.Logger, up *atomic.Bool) zapcore.Core {
@@ -52,7 +56,8 @@ func (c *slogCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	if entry.Level >= zapcore.ErrorLevel {
 		level = slog.LevelError
 	}
-	if !c.up.Load() && entry.Level < zapcore.DPanicLevel {
+	cause, _ := encoder.Fields["error"].(string)
+	if (!c.up.Load() || strings.HasSuffix(cause, noTermYet)) && entry.Level < zapcore.DPanicLevel {
 		level = slog.LevelDebug
 	}
 	c.log.Log(context.Background(), level, "control store: "+entry.Message, attrs...)

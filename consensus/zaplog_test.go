@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -30,4 +31,16 @@ func TestRepeatedWarningsAreLimited(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNewMemberLogsNoError(t *testing.T) {
+	var out strings.Builder
+	var up atomic.Bool
+	up.Store(true)
+	log := zap.New(newLogCore(slog.New(slog.NewTextHandler(&out, nil)), &up))
+	log.Error("failed to update storage version", zap.Error(errors.New("cannot detect storage schema version: missing term information")))
+	log.Error("failed to update storage version", zap.Error(errors.New("disk full")))
+	if got := out.String(); strings.Contains(got, "missing term") || !strings.Contains(got, "disk full") {
+		t.Errorf("the log has %q", got)
+	}
 }
