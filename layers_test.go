@@ -23,7 +23,7 @@ type layer struct {
 var below = []string{"*"}
 
 // everywhere lists the packages that any other may import.
-var everywhere = []string{"internal/base/syncutil", "internal/base/threshold", "internal/base/optional"}
+var everywhere = []string{"internal/base/syncutil", "internal/base/threshold", "internal/base/optional", "internal/base/unicode15"}
 
 var layers = map[string]layer{
 	"types":               {-1, nil},
@@ -42,6 +42,7 @@ var layers = map[string]layer{
 	"internal/base/syncutil":      {-1, nil},
 	"internal/base/threshold":     {-2, nil},
 	"internal/base/optional":      {-1, nil},
+	"internal/base/unicode15":     {-2, nil},
 	"internal/shard/integrity":    {-0.5, []string{"types"}},
 	"internal/shard/transfer":     {0.5, []string{"internal/shard/integrity", "wal"}},
 	"internal/sql/standin":        {-0.5, []string{"types"}},

@@ -3,10 +3,11 @@ package types
 import (
 	"encoding/binary"
 	"math"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/apd/v3"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // AppendCanonical appends the encoding of v that placement hashes: equal values have
@@ -25,7 +26,7 @@ func AppendCanonical(dst []byte, v Value, t Type) []byte {
 	case KindText:
 		return append(dst, v.AsText()...)
 	case KindCIText:
-		return append(dst, strings.ToLower(v.AsText())...)
+		return append(dst, unicode15.Lower(v.AsText())...)
 	case KindBytes:
 		return append(dst, v.AsBytes()...)
 	case KindInterval:

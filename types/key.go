@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/apd/v3"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Marks that begin an encoded key part. All payloads may be complemented for
@@ -65,7 +67,7 @@ func appendKeyValue(dst []byte, v Value) []byte {
 	case KindText:
 		return appendKeyString(append(dst, keyText), v.AsText())
 	case KindCIText:
-		return appendKeyString(append(dst, keyText), strings.ToLower(v.AsText()))
+		return appendKeyString(append(dst, keyText), unicode15.Lower(v.AsText()))
 	case KindBytes:
 		return appendKeyString(append(dst, keyBytes), v.AsText())
 	case KindInterval:

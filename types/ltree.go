@@ -3,8 +3,9 @@ package types
 import (
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Values of ltree, lquery and ltxtquery hold their canonical text. The dot sorts before every
@@ -65,7 +66,7 @@ func (s *labelScanner) refuse(code, format string, args ...any) {
 }
 
 func (s *labelScanner) label() string {
-	after := strings.TrimLeftFunc(s.rest, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+	after := strings.TrimLeftFunc(s.rest, func(r rune) bool { return r == '_' || unicode15.IsLetter(r) || unicode15.IsDigit(r) })
 	label := s.rest[:len(s.rest)-len(after)]
 	if s.rest, s.failed = after, s.failed || label == ""; utf8.RuneCountInString(label) > labelRunesMax {
 		s.refuse("42622", "label string is too long")

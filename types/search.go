@@ -2,8 +2,9 @@ package types
 
 import (
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // The types of text search, with PostgreSQL's OIDs, and those of extensions, with Helios's own.
@@ -28,7 +29,7 @@ func compareFolded(a, b string) int {
 	for a != "" && b != "" {
 		x, n := utf8.DecodeRuneInString(a)
 		y, m := utf8.DecodeRuneInString(b)
-		if x, y = unicode.ToLower(x), unicode.ToLower(y); x != y {
+		if x, y = unicode15.ToLower(x), unicode15.ToLower(y); x != y {
 			return compareBools(x > y, x < y)
 		}
 		a, b = a[n:], b[m:]

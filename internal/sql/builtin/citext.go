@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -25,8 +26,8 @@ func ignoringCase[R any](f func(*Context, []types.Value) (R, error), at int) fun
 func citextFuncs() map[string]evalFunc {
 	text := textFuncs()
 	literal := func(v types.Value) types.Value { return types.Text(regexp.QuoteMeta(v.AsText())) }
-	lower := func(v types.Value) types.Value { return types.Text(strings.ToLower(v.AsText())) }
-	upper := func(v types.Value) types.Value { return types.Text(strings.ToUpper(v.AsText())) }
+	lower := func(v types.Value) types.Value { return types.Text(unicode15.Lower(v.AsText())) }
+	upper := func(v types.Value) types.Value { return types.Text(unicode15.Upper(v.AsText())) }
 	strpos, translate := pick(text, "strpos(text,text)", "strpos"), pick(text, "translate(text,text,text)", "translate")
 	m := map[string]evalFunc{
 		"strpos(citext,citext)": func(ctx *Context, a []types.Value) (types.Value, error) {

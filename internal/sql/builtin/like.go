@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -50,7 +51,7 @@ func likeFuncs() map[string]evalFunc {
 func like(fold, negate bool) evalFunc {
 	return onTexts(func(s, pattern string) (types.Value, error) {
 		if fold {
-			s, pattern = strings.ToLower(s), strings.ToLower(pattern)
+			s, pattern = unicode15.Lower(s), unicode15.Lower(pattern)
 		}
 		ok, err := likeMatch(s, pattern)
 		return types.Bool(ok != negate), err

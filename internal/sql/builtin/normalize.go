@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,12 +17,12 @@ func normalizeFuncs() map[string]evalFunc {
 			if err != nil {
 				return types.Null, err
 			}
-			out := form.String(s)
+			out := unicode15.Normalize(form, s)
 			return types.Text(out), checkSize(int64(len(out)))
 		}),
 		"is_normalized": onTexts(func(s, name string) (types.Value, error) {
 			form, err := normalForm(name)
-			return types.Bool(err == nil && form.IsNormalString(s)), err
+			return types.Bool(err == nil && unicode15.Normalize(form, s) == s), err
 		}),
 	}
 }

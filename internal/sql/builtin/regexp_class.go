@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Classes of characters as they stand in RE2's brackets. RE2's own names mean ASCII, those of
@@ -14,18 +16,35 @@ import (
 // spaceClass is white space, without the blanks at which no line breaks.
 const spaceClass = `\t-\r \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}`
 
-// alphaClass is letters, digits of other scripts and the marks that belong to words.
-var alphaClass = sync.OnceValue(func() string {
-	var b strings.Builder
-	b.WriteString(`\pL\p{Nd}\p{Nl}`)
-	for _, r := range unicode.Other_Alphabetic.R16 {
-		writeRange(&b, rune(r.Lo), rune(r.Hi))
-	}
-	for _, r := range unicode.Other_Alphabetic.R32 {
-		writeRange(&b, rune(r.Lo), rune(r.Hi))
-	}
-	return b.String()
-})
+// These are written as ranges, because RE2's names of categories follow the toolchain's version of Unicode.
+var (
+	alphaClass = classOf(unicode15.IsAlnum) // letters, digits of other scripts and the marks that belong to words
+	lowerClass = classOf(unicode15.IsLower)
+	upperClass = classIn(unicode.Lu, unicode.Lt)
+	punctClass = classIn(unicode.P, unicode.S)
+	graphClass = classIn(unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Cf, unicode.Co)
+)
+
+// classOf returns a function that lists the characters that pass a test. Its first call computes the list.
+func classOf(test func(rune) bool) func() string {
+	return sync.OnceValue(func() string {
+		var b strings.Builder
+		for r := rune(0); r <= unicode.MaxRune; r++ {
+			low := r
+			for test(r) {
+				r++
+			}
+			if r > low {
+				writeRange(&b, low, r-1)
+			}
+		}
+		return b.String()
+	})
+}
+
+func classIn(categories ...*unicode.RangeTable) func() string {
+	return classOf(func(r rune) bool { return unicode15.In(r, categories...) })
+}
 
 func writeRange(b *strings.Builder, low, high rune) { fmt.Fprintf(b, `\x{%x}-\x{%x}`, low, high) }
 
@@ -55,19 +74,19 @@ func namedClass(name string) string {
 	case "[:alpha:]", "[:alnum:]":
 		return alphaClass()
 	case "[:upper:]":
-		return `\p{Lu}\p{Lt}`
+		return upperClass()
 	case "[:lower:]":
-		return `\p{Ll}`
+		return lowerClass()
 	case "[:space:]":
 		return spaceClass
 	case "[:punct:]":
-		return `[:punct:]\pP\pS`
+		return punctClass()
 	case "[:cntrl:]":
 		return `\p{Cc}`
 	case "[:graph:]":
-		return `\pL\pM\pN\pP\pS\p{Cf}\p{Co}`
+		return graphClass()
 	case "[:print:]":
-		return `\pL\pM\pN\pP\pS\p{Cf}\p{Co}\p{Zs}`
+		return graphClass() + `\p{Zs}`
 	}
 	return name
 }

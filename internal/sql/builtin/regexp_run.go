@@ -3,8 +3,9 @@ package builtin
 import (
 	"regexp/syntax"
 	"slices"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Go's engine tells words by ASCII letters, does not tell their starts from their ends, and
@@ -26,7 +27,7 @@ type program struct {
 }
 
 func isWord(r rune) bool {
-	return r == '_' || unicode.In(r, unicode.L, unicode.Nd, unicode.Nl, unicode.Other_Alphabetic)
+	return r == '_' || unicode15.IsAlnum(r)
 }
 
 // wordThread is a place in the program and where the groups on the way there lie.

@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -30,8 +31,8 @@ func textFuncs() map[string]evalFunc {
 		"octet_length(text)":   onText(func(s string) (types.Value, error) { return types.Int(int64(len(s))), nil }),
 		"octet_length(bpchar)": onText(func(s string) (types.Value, error) { return types.Int(int64(len(s))), nil }),
 		"bit_length(text)":     onText(func(s string) (types.Value, error) { return types.Int(int64(8 * len(s))), nil }),
-		"lower(text)":          onText(func(s string) (types.Value, error) { return types.Text(strings.ToLower(s)), nil }),
-		"upper(text)":          onText(func(s string) (types.Value, error) { return types.Text(strings.ToUpper(s)), nil }),
+		"lower(text)":          onText(func(s string) (types.Value, error) { return types.Text(unicode15.Lower(s)), nil }),
+		"upper(text)":          onText(func(s string) (types.Value, error) { return types.Text(unicode15.Upper(s)), nil }),
 		"initcap":              onText(func(s string) (types.Value, error) { return types.Text(initcap(s)), nil }),
 		ASCIICase + "lower":    inASCII(strings.ToLower),
 		ASCIICase + "upper":    inASCII(strings.ToUpper),
@@ -89,13 +90,13 @@ func initcap(s string) string {
 	inside := false
 	return strings.Map(func(r rune) rune {
 		was := inside
-		if inside = unicode.IsLetter(r) || unicode.IsDigit(r); !inside {
+		if inside = unicode15.IsLetter(r) || unicode15.IsDigit(r); !inside {
 			return r
 		}
 		if was {
-			return unicode.ToLower(r)
+			return unicode15.ToLower(r)
 		}
-		return unicode.ToUpper(r)
+		return unicode15.ToUpper(r)
 	}, s)
 }
 

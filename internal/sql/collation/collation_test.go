@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode"
 
-	"golang.org/x/text/unicode/norm"
+	"github.com/heliosdb/helios/internal/base/unicode15"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -82,23 +82,35 @@ func TestKeysAreStable(t *testing.T) {
 	}
 }
 
-// TestKeysOfSettingsAreStable covers all planes under each setting. Some settings read Go's tables of
-// digits, letters and cases, and all read those of normalization, which change with the toolchain.
+// TestKeysOfSettingsAreStable covers all planes under each setting. Some settings read the tables of
+// digits, letters and cases. The digest is that of a toolchain with Unicode 15.0.
 func TestKeysOfSettingsAreStable(t *testing.T) {
-	if unicode.Version != "15.0.0" || norm.Version != "15.0.0" {
-		t.Errorf("version 1 needs the tables of Unicode 15.0.0, not %s and %s", unicode.Version, norm.Version)
-	}
 	digest := sha256.New()
 	for _, locale := range strings.Fields(`und und-u-kn und-u-kf-upper tr-u-kf-upper und-u-kc-ks-level1 und-u-kc-ks-level2 und-u-ks-level1
 		und-u-ks-level2 und-u-ka-shifted-ks-level4 und-u-kb und-u-kk de-u-co-phonebk zh-u-co-stroke nn hr ps fr-CA-u-kb th-u-ka-shifted`) {
 		k := keyer(t, locale, true)
 		for r := rune(1); r <= unicode.MaxRune; r++ {
-			if r%997 == 0 || unicode.IsDigit(r) || unicode.SimpleFold(r) != r {
+			if r%997 == 0 || r >= 0x10d40 && r < 0x10d90 || unicode15.IsDigit(r) || unicode15.IsUpper(r) || unicode15.IsLower(r) {
 				fmt.Fprintln(digest, k.Key(string([]rune{r, '-', 'A', r + 1})))
 			}
 		}
 	}
-	if got, want := fmt.Sprintf("%x", digest.Sum(nil)[:8]), "3cfd0fd35d296f7c"; got != want {
+	if got, want := fmt.Sprintf("%x", digest.Sum(nil)[:8]), "8d51a333cbff86c2"; got != want {
+		t.Errorf("the digest of the keys is %s, want %s", got, want)
+	}
+}
+
+// TestKeysOfLaterCharactersAreStable puts each code point of the planes that Unicode fills into a contraction, and
+// beside a number. The library reads Go's tables of ideographs and combining marks, which grow with the toolchain.
+func TestKeysOfLaterCharactersAreStable(t *testing.T) {
+	digest := sha256.New()
+	for _, locale := range []string{"sv-u-kf-upper-kn-kc-ks-level2", "und-u-ka-shifted-ks-level4"} {
+		k := keyer(t, locale, true)
+		for r := rune(1); r < 0x40000; r++ {
+			fmt.Fprintln(digest, k.Key(string([]rune{'a', r, 0x30a, '-', 0x10fffe, '1', r})))
+		}
+	}
+	if got, want := fmt.Sprintf("%x", digest.Sum(nil)[:8]), "8023a8c136149f0f"; got != want {
 		t.Errorf("the digest of the keys is %s, want %s", got, want)
 	}
 }

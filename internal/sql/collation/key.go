@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/language"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -88,6 +89,8 @@ func newKeyer(spec string) (*Keyer, error) {
 		}
 		k.swap = func(r rune) rune {
 			switch lower, upper := cases.ToLower(r), cases.ToUpper(r); {
+			case !unicode15.Assigned(lower) || !unicode15.Assigned(upper):
+				return r
 			case cases.ToUpper(lower) != upper || cases.ToLower(upper) != lower: // not one letter, as ı and I
 				return r
 			case r == upper:
@@ -147,7 +150,9 @@ func (k *Keyer) Key(s string) string {
 	w := k.workers.Get().(*worker)
 	defer k.workers.Put(w)
 	w.buffer.Reset()
+	text, hidden := hideUnassigned(text)
 	levels := w.collator.KeyFromString(&w.buffer, text)
+	restoreUnassigned(levels, hidden)
 	if k.caseLevel {
 		levels = appendCases(append(levels, 0, 0), text)
 	}
@@ -162,10 +167,10 @@ func (k *Keyer) Key(s string) string {
 func appendCases(key []byte, s string) []byte {
 	end := len(key)
 	for _, r := range s {
-		if unicode.IsUpper(r) {
+		if unicode15.IsUpper(r) {
 			key = append(key, 2)
 			end = len(key)
-		} else if unicode.IsLetter(r) {
+		} else if unicode15.IsLetter(r) {
 			key = append(key, 1)
 		}
 	}
@@ -192,13 +197,13 @@ func prefixNumbers(s string) string {
 		number, inNumber = number[:0], false
 	}
 	for _, r := range s {
-		if !unicode.IsDigit(r) {
+		if !unicode15.IsDigit(r) {
 			flush()
 			out = utf8.AppendRune(out, r)
 			continue
 		}
 		zero := r // Unicode puts each script's digits in order, and some scripts side by side
-		for unicode.IsDigit(zero - 1) {
+		for unicode15.IsDigit(zero - 1) {
 			zero--
 		}
 		if digit := byte((r - zero) % 10); digit != 0 || len(number) > 0 {

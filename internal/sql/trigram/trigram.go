@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Trigram is three bytes: three ASCII characters, or the checksum by which PostgreSQL abbreviates
@@ -28,7 +30,7 @@ func (t Trigram) String() string {
 
 // inWord reports whether r is alphanumeric in the locale C.UTF-8.
 func inWord(r rune) bool {
-	return unicode.IsLetter(r) || unicode.IsDigit(r) || r > unicode.MaxASCII && unicode.In(r, unicode.Nl, unicode.Other_Alphabetic)
+	return unicode15.IsAlnum(r)
 }
 
 // compare orders trigrams by signed bytes, as PostgreSQL does.
@@ -39,7 +41,7 @@ func compare(a, b Trigram) int {
 // appendRuns appends the trigrams of a word that is already padded.
 func appendRuns(dst []Trigram, word []rune) []Trigram {
 	for i := 0; i+3 <= len(word); i++ {
-		a, b, c := unicode.ToLower(word[i]), unicode.ToLower(word[i+1]), unicode.ToLower(word[i+2])
+		a, b, c := unicode15.ToLower(word[i]), unicode15.ToLower(word[i+1]), unicode15.ToLower(word[i+2])
 		if a|b|c <= unicode.MaxASCII {
 			dst = append(dst, Trigram{byte(a), byte(b), byte(c)})
 		} else {

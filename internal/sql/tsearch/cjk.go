@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // Chinese and Japanese are written without spaces, and Korean words carry their particles. Splitting
@@ -14,7 +16,7 @@ import (
 func isCJK(r rune) bool {
 	const firstJamo, prolongedSound, halfwidthProlongedSound = 0x1100, 0x30FC, 0xFF70
 	return r >= firstJamo && (r == prolongedSound || r == halfwidthProlongedSound ||
-		unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul))
+		unicode15.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul))
 }
 
 // narrow maps the fullwidth forms of ASCII characters to these.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -146,7 +147,7 @@ func (d *Dictionary) Lexize(word string) (lexeme string, known bool) {
 		bare := Unaccent(word)
 		return bare, bare != word
 	}
-	lower := strings.ToLower(word)
+	lower := unicode15.Lower(word)
 	switch {
 	case lower == "" || d.stop[lower]:
 		return "", true

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/heliosdb/helios/internal/base/unicode15"
 )
 
 // TokenType classifies a token. The numbers are those of ts_token_type.
@@ -157,14 +159,14 @@ func isLetter(r rune) bool {
 	if r < utf8.RuneSelf {
 		return isASCIILetter(r)
 	}
-	return unicode.IsLetter(r) || unicode.In(r, unicode.Nd, unicode.Nl, unicode.Other_Alphabetic)
+	return unicode15.IsAlnum(r)
 }
 
 // isAlnum reports whether r is a letter or digit in the locale C.UTF-8.
 func isAlnum(r rune) bool { return isDigit(r) || isLetter(r) }
 
 // isMark reports whether r continues a word although it cannot begin one.
-func isMark(r rune) bool { return r >= utf8.RuneSelf && unicode.IsMark(r) }
+func isMark(r rune) bool { return r >= utf8.RuneSelf && unicode15.In(r, unicode.M) }
 
 func isSpace(r rune) bool {
 	return unicode.IsSpace(r) && r != 0x85 && r != 0xA0 && r != 0x2007 && r != 0x202F
