@@ -7,10 +7,9 @@ import (
 	"io"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // File is a cluster file: where a router or node finds the cluster, and what
@@ -104,13 +103,6 @@ func (p *parser) fail(line int, key, format string, args ...any) {
 	p.faults = append(p.faults, &FileError{p.name, line, key, fmt.Sprintf(format, args...)})
 }
 
-// yaml counts the lines of what its scanner finds from 1, and those of what its
-// parser finds from 0; the words tell which it was.
-var (
-	yamlLine   = regexp.MustCompile(`^yaml: line (\d+): (.*)`)
-	yamlParser = regexp.MustCompile(`^did not find expected (','|'-'|key|node content|<)`)
-)
-
 // root returns the mapping at the top of the only document, nil after a fault.
 func (p *parser) root(text []byte) *yaml.Node {
 	if len(text) > maxFileBytes {
@@ -133,17 +125,26 @@ func (p *parser) root(text []byte) *yaml.Node {
 		p.fail(1, "", "the file is empty")
 		return nil
 	}
-	line, msg := 1, strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := yamlLine.FindStringSubmatch(err.Error()); m != nil {
-		line, _ = strconv.Atoi(m[1]) // the pattern holds digits only
-		msg = m[2]
-		if yamlParser.MatchString(msg) {
-			line++
-		}
-	}
-	p.fail(line, "", "%s", msg)
+	p.syntax(err)
 	return nil
 }
+
+// syntax records an error of the YAML library. A bracket or quote that stays open is reported where it begins.
+func (p *parser) syntax(err error) {
+	load, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
+		p.fail(1, "", "%v", err)
+		return
+	}
+	line := load.Mark.Line
+	if unclosed.MatchString(load.ContextMsg) {
+		line = load.ContextMark.Line
+	}
+	p.fail(max(line, 1), "", "%s", load.Message)
+}
+
+// unclosed matches the library's contexts in which it notices a fault only on a later line.
+var unclosed = regexp.MustCompile(`flow (sequence|mapping)|quoted scalar|simple key`)
 
 func (p *parser) file(root *yaml.Node, f *File) {
 	p.mapping(root, "", fields{

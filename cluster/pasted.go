@@ -56,10 +56,7 @@ func (p *parser) explainPasted(text []byte, syntax bool) {
 			p.fail(i+1, "", "a Markdown code fence (%s): remove the line", fence.FindStringSubmatch(line)[1])
 		case at >= 0:
 			p.fail(i+1, "", "%s", strayMessage(code[at]))
-		case !syntax || !tabIndent.MatchString(line):
-		case faults[0].Line == i+1 && strings.Contains(faults[0].Msg, "tab character"):
-			p.faults = append(p.faults, faults[0])
-		default:
+		case syntax && tabIndent.MatchString(line):
 			p.fail(i+1, "", "a tab character in the indentation: YAML indents with spaces")
 		}
 	}

@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
     # .ci/run installs Debian's packages, and its tests of network faults create namespaces.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged
     env:
       HELIOS_SAMPLE: ${{ github.run_number }} # consecutive runs cover all samples; counts of commits skip some

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 // Backoff yields pauses that double up to a limit. They have no jitter, so that simulations are
