@@ -133,3 +133,7 @@ require (
 	k8s.io/utils v0.0.0-20261209134722-0fdc4ec4e9cd // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
+
+// Keep this after "go mod tidy". cockroachdb/errors requires a version from before the split of this module,
+// with which a program that imports Helios finds gRPC's packages twice.
+require google.golang.org/genproto v0.0.0-20261221170044-6871568f69e5 // indirect
