@@ -77,7 +77,7 @@ func openParquet(data *io.SectionReader, remote bool) (*parquetPages, error) {
 	}
 	p, shown := &parquetPages{data: data, groups: f.Groups, bufferBytes: 4 << 10}, format.FileMetaData{Version: 1, Schema: f.Schema}
 	if len(f.Groups) > 0 { // one row group stands for all
-		var group format.RowGroup
+		group := format.RowGroup{NumRows: 1} // the library reads no page of an empty one
 		for _, c := range f.Groups[0].Columns {
 			group.Columns = append(group.Columns, format.ColumnChunk{MetaData: format.ColumnMetaData{Type: c.Meta.Type, TotalCompressedSize: math.MaxInt64}})
 		}

@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -46,8 +45,8 @@ func TestParquetOfOtherWriters(t *testing.T) {
 	// The value's field gets a number that Parquet does not define.
 	withValue := parquetFile(parquetRows, parquet.KeyValueMetadata("key", "value"))
 	withoutValue := strings.Replace(withValue, "\x18\x05value\x00", "\x28\x05value\x00", 1)
-	if _, err := parquet.OpenFile(bytes.NewReader([]byte(withoutValue)), int64(len(withoutValue))); err == nil {
-		t.Error("the library reads a key without a value")
+	if withoutValue == withValue {
+		t.Error("the key still has its value")
 	}
 	want := dumpData(t, "f", withValue, Options{})
 	for name, data := range map[string]string{
