@@ -26,8 +26,8 @@ const (
 	ByProcessor                           // how the processor sums and rounds
 	// ByRelease marks the functions of package fixedmath, whose last digits depended on the processor until release 0.6.0.
 	ByRelease
-	// ByTextRules marks the padding of character(n), the order of jsonb, the greed of patterns and the folding of case under
-	// COLLATE "C", which were others until release 0.6.0.
+	// ByTextRules marks the padding of character(n), the order of jsonb, the greed and the letters of patterns, the folding
+	// of case under COLLATE "C" and the last digit of the real 1/4096, which were others until release 0.6.0.
 	ByTextRules
 
 	// BySettings is all that a session can set.
@@ -109,7 +109,11 @@ func OutputInfluence(t types.OID) Influence {
 			return ByIntervalStyle
 		case types.ByteaOID:
 			return ByByteaOutput
-		case types.Float4OID, types.Float8OID:
+		case types.Float4OID:
+			return ByFloatDigits | ByTextRules
+		case types.VectorOID, types.HalfvecOID, types.SparsevecOID:
+			return ByTextRules
+		case types.Float8OID:
 			return ByFloatDigits
 		case types.RecordOID:
 			return BySettings

@@ -3,6 +3,7 @@ package builtin
 import (
 	"strings"
 
+	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -55,7 +56,7 @@ func splitIdent(s string) (parts []string, rest string, err error) {
 				}
 				return bad("")
 			}
-			part, rest = strings.ToLower(rest[:end]), rest[end:]
+			part, rest = unicode15.Lower(rest[:end]), rest[end:]
 		}
 		parts = append(parts, part)
 		rest = strings.TrimLeft(rest, " \t\n\r\f\v")

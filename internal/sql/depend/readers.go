@@ -103,7 +103,7 @@ func (b *Bound) valueAdvice() string {
 		case exact && rounding != 0:
 			return "its values have the rounding of an earlier release, so no query uses it; run REINDEX without CONCURRENTLY"
 		case (certain|suspected)&ir.Outdated(x) != 0:
-			return "its entries follow an earlier release's padding of char(n), case under COLLATE \"C\", order of jsonb or greed of patterns, " +
+			return "its entries follow an earlier release's padding of char(n), case under COLLATE \"C\", order of jsonb, patterns or text of reals, " +
 				"so no query uses it; run REINDEX without CONCURRENTLY, or create it again"
 		}
 	}

@@ -24,7 +24,7 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
-			if pads(e) || mayMixGreed(e) || ordersJSON(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
+			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || ordersJSON(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -52,6 +52,7 @@ var foldsUnderC = regexp.MustCompile(`(?is)\b(lower|upper|initcap|regexp_\w+|sub
 
 var (
 	declaresLength  = regexp.MustCompile(`(?i)\b(char|character|bpchar)\s*\(\s*\d`)
+	makesText       = regexp.MustCompile(`(?i)\b(text|varchar|format|concat\w*|\w*json\w*)\b|\|\|`)
 	comparesOrSorts = regexp.MustCompile(`(?i)[^-#@<>=]>|<[^@>]|\border\s+by\b|\bbetween\b`)
 )
 
@@ -62,6 +63,12 @@ func mayOrderJSON(call *Call, f *catalog.Function) bool {
 	}
 	hasJSON := slices.Contains(TypeOIDs(call.Args), types.JSONBOID) || strings.Contains(strings.ToLower(f.Source), "jsonb")
 	return hasJSON && comparesOrSorts.MatchString(f.Source)
+}
+
+// mayPrintReal reports whether a routine that a call reaches may turn a real or a vector among its arguments into text.
+func mayPrintReal(call *Call, f *catalog.Function) bool {
+	isReal := func(t types.OID) bool { return builtin.OutputInfluence(t)&builtin.ByTextRules != 0 }
+	return slices.ContainsFunc(TypeOIDs(call.Args), isReal) && makesText.MatchString(f.Source)
 }
 
 // mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier.
@@ -75,6 +82,23 @@ func mayMixGreed(c *Call) bool {
 		return true
 	}
 	return pattern.Value.Kind() == types.KindText && frugalQuantifier.MatchString(pattern.Value.AsText())
+}
+
+// letterClass matches the classes of a regular expression that release 0.6.0 filled differently.
+var letterClass = regexp.MustCompile(`\\[wWpP]|\[:al(pha|num):\]`)
+
+// mayMatchLetters reports whether a call may apply a pattern that has a letterClass.
+func mayMatchLetters(c *Call) bool {
+	if len(c.Args) < 2 {
+		return false
+	}
+	t := c.Args[1].Type()
+	isRegexp := IsStringType(t.OID) && (c.Fn.Name == "substring" || strings.Contains(c.Fn.Name, "regex"))
+	pattern, known := Unrelabel(c.Args[1]).(*Const)
+	if !known {
+		return isRegexp
+	}
+	return (isRegexp || t.OID == types.JSONPathOID) && !pattern.Value.IsNull() && letterClass.MatchString(types.ToText(t, pattern.Value))
 }
 
 // Influences returns what an immutable expression depends on apart from its row. It is certain for casts and built-in
@@ -106,7 +130,7 @@ func routineInfluence(call *Call) builtin.Influence {
 	for _, f := range r.Catalog.Called(r.Function) {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
 		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) || declaresLength.MatchString(f.Source) ||
-			mayOrderJSON(call, f) {
+			letterClass.MatchString(f.Source) || mayOrderJSON(call, f) || mayPrintReal(call, f) {
 			found |= builtin.ByTextRules
 		}
 	}

@@ -52,3 +52,8 @@ SET TimeZone = 'Asia/Tokyo';
 CREATE TABLE era (at timestamptz) PARTITION BY RANGE (at);
 CREATE TABLE era_1 PARTITION OF era FOR VALUES FROM ('2026-01-01') TO (MAXVALUE);
 SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE oid = 'era_1'::regclass;
+
+-- Symbols between the marks that belong to words, characters after Unicode 15, and a real halfway between two shortest decimals.
+SELECT regexp_replace(U&'\09F3a\0589\+01D11E\093E', '\W', '#', 'g'), U&'\09F3' ~ '[[:alpha:]]', U&'\+02EBF0' ~ '\w';
+SELECT upper(U&'\0264') = U&'\0264', lower(U&'\A7CB') = U&'\A7CB', parse_ident(U&'\A7CB') = ARRAY[U&'\A7CB'], normalize(U&'\+01CCD6', NFKC) = 'A';
+SELECT (1.0 / 4096)::real::text;
