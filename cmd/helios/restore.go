@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
@@ -105,8 +106,8 @@ func (c *restoreFlags) run(cmd *cobra.Command) (err error) {
 	}
 	if err == nil && !c.dryRun {
 		p.result(restoredJSON{pointOf(done.At), done.Databases, done.Tables, done.Rows},
-			"restored %d rows in %d tables into %s, as of %s (LSN %s)",
-			done.Rows, done.Tables, strings.Join(done.Databases, ", "), done.At, done.At.LSN())
+			"restored %d rows in %s into %s, as of %s (LSN %s)",
+			done.Rows, english.Plural(done.Tables, "table", ""), strings.Join(done.Databases, ", "), done.At, done.At.LSN())
 	}
 	return err
 }

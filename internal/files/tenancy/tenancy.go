@@ -203,7 +203,8 @@ func leftOut(candidates, members []*root) (sentences []string) {
 			strings.Join(incidental, ", "))
 	}
 	if alike != nil {
-		sentences = append(sentences, "left out, because they have the tenant's column but are not colocated: "+strings.Join(alike, ", "))
+		sentences = append(sentences, "left out, because they have the tenant's column but are not colocated "+
+			"(make that column their shard key): "+strings.Join(alike, ", "))
 	}
 	return sentences
 }
