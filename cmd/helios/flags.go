@@ -64,8 +64,11 @@ type toggle bool
 
 func (t *toggle) Set(text string) error {
 	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return errors.New("must be true or false")
+	}
 	*t = toggle(on)
-	return err
+	return nil
 }
 
 func (t *toggle) String() string {

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +10,6 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/pprof"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -97,22 +94,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	completeChoices(root)
 	refuseUnknownSubcommands(root)
 	root.SetVersionTemplate("helios {{.Version}}\n")
-	root.SetFlagErrorFunc(explainNumber)
 	return root
-}
-
-// explainNumber replaces strconv's part of a flag's error, which names a Go function.
-func explainNumber(_ *cobra.Command, err error) error {
-	number, ok := errors.AsType[*strconv.NumError](err)
-	if !ok {
-		return err
-	}
-	want := map[string]string{"ParseBool": "true or false", "ParseFloat": "a number", "ParseUint": "a whole number from 0"}[number.Func]
-	reason := "expected " + cmp.Or(want, "a whole number")
-	if errors.Is(err, strconv.ErrRange) {
-		reason = "the number is out of range"
-	}
-	return errors.New(strings.Replace(err.Error(), number.Error(), reason, 1))
 }
 
 // exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference or a
