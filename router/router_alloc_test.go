@@ -63,7 +63,9 @@ func TestPointCost(t *testing.T) {
 		for range 100 { // connections are made, statements prepared
 			one()
 		}
-		if got := testing.AllocsPerRun(1000, one); got > x.most {
+		// The count includes the process's background work, such as ANALYZE, which only adds to it.
+		got := min(testing.AllocsPerRun(1000, one), testing.AllocsPerRun(1000, one), testing.AllocsPerRun(1000, one))
+		if got > x.most {
 			t.Errorf("%s: %v allocations", x.sql, got)
 		} else {
 			t.Logf("%s: %v allocations", x.sql, got)
