@@ -12,8 +12,13 @@ import (
 )
 
 // TestSearchBesideLargeCommit searches while a transaction of more rows than a search holds is decided, and not yet
-// resolved. The index or the order still serves, and the transaction's rows count.
+// resolved. The index or the order still serves, and the transaction's rows count. The clock stands still, so the shard
+// does not resolve the commit by itself.
 func TestSearchBesideLargeCommit(t *testing.T) {
+	synctest.Test(t, searchBesideLargeCommit)
+}
+
+func searchBesideLargeCommit(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
 	s := db.session()
@@ -45,8 +50,7 @@ func TestSearchBesideLargeCommit(t *testing.T) {
 	s.same(searches...)
 }
 
-// Beside a commit that has written every row, a search reads the vectors of few. The clock stands still, so the shard
-// does not resolve the commit by itself.
+// Beside a commit that has written every row, a search reads the vectors of few.
 func TestSearchBesideLargeCommitReadsFewVectors(t *testing.T) {
 	synctest.Test(t, searchBesideLargeCommitReadsFewVectors)
 }
