@@ -1,7 +1,6 @@
 package vectorpart
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -11,7 +10,7 @@ import (
 const (
 	// halfAskedShare is the share of a query's neighbours that a shard must hold for a search with a high recall
 	// target to ask that shard half of the time.
-	halfAskedShare = 0.015
+	halfAskedShare = 0.005
 	// negligibleShare is the share of a query's neighbours below which a cell is ignored.
 	negligibleShare = 2e-4
 
@@ -20,7 +19,7 @@ const (
 
 	annealSteps = 4000      // annealing steps for each cell
 	annealMost  = 4_000_000 // and in all
-	annealHeat  = 0.3       // initial temperature, as a share of the cost of each cell's requests
+	annealHeat  = 0.3       // initial temperature, as a share of the shards asked for each cell
 )
 
 // forecasts returns, for some training queries, the predicted share of their neighbours in each cell,
@@ -45,14 +44,10 @@ func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
 // a query's neighbours counts as x / (x + halfAskedShare), because a search for a high recall pays as much for a
 // shard with a few of them as for one with most. The simpler objective of keeping pairs of neighbours on one shard
 // ignores that, and asks a sixth more shards on word vectors.
-//
-// The busiest shard limits the searches of a cluster, and evenly filled shards are not evenly asked. So a request costs more
-// on a shard that gets more than its share of them.
 type demand struct {
 	*grouping
-	held  [][]float32 // x + halfAskedShare, by shard and query
-	ties  [][]tie     // by cell
-	asked []float64   // by shard, the estimated number of queries that ask it
+	held [][]float32 // x + halfAskedShare, by shard and query
+	ties [][]tie     // by cell
 }
 
 // tie is the share of a query's neighbours in a cell.
@@ -62,7 +57,7 @@ type tie struct {
 }
 
 func newDemand(g *grouping, forecasts [][]cellMass) *demand {
-	d := &demand{grouping: g, ties: make([][]tie, len(g.cells)), asked: make([]float64, len(g.shards))}
+	d := &demand{grouping: g, ties: make([][]tie, len(g.cells))}
 	for range g.shards {
 		d.held = append(d.held, slices.Repeat([]float32{halfAskedShare}, len(forecasts)))
 	}
@@ -72,57 +67,30 @@ func newDemand(g *grouping, forecasts [][]cellMass) *demand {
 			d.held[g.group[m.cell]][q] += m.mass
 		}
 	}
-	for s, held := range d.held {
-		for _, x := range held {
-			d.asked[s] += float64(1 - halfAskedShare/x)
-		}
-	}
 	return d
 }
 
-// strainPower is the power with which a shard's strain grows with its requests. A higher one relieves the busiest shard
-// no further, and makes searches ask more shards.
-const strainPower = 4
-
-// strain returns a shard's part of the objective if so many queries ask it.
-func (d *demand) strain(shard int, asked float64) float64 {
-	return d.target[shard] * math.Pow(asked/d.target[shard], strainPower)
-}
-
-func (d *demand) totalStrain() (sum float64) {
-	for s, asked := range d.asked {
-		sum += d.strain(s, asked)
+// asked returns the estimated number of shards asked, summed over all queries.
+func (d *demand) asked() (sum float64) {
+	for _, held := range d.held {
+		for _, x := range held {
+			sum += float64(1 - halfAskedShare/x)
+		}
 	}
 	return sum
 }
 
-// cost returns the objective on a scale that is proportional to the shards' requests.
-func (d *demand) cost() float64 { return math.Pow(d.totalStrain(), 1.0/strainPower) }
-
-// change returns how many fewer queries would ask a cell's shard if the cell moved to another, and how many more that one.
-func (d *demand) change(cell, to int) (fewer, more float64) {
-	here, there := d.held[d.group[cell]], d.held[to]
-	var left, arrived float32
+// gain returns by how much asked would fall if a cell moved to another shard.
+func (d *demand) gain(cell, to int) float64 {
+	here, there, sum := d.held[d.group[cell]], d.held[to], float32(0)
 	for _, t := range d.ties[cell] {
 		x, y := here[t.query], there[t.query]
-		left += t.mass / (x * (x - t.mass))
-		arrived += t.mass / (y * (y + t.mass))
+		sum += t.mass * (1/(x*(x-t.mass)) - 1/(y*(y+t.mass)))
 	}
-	return float64(halfAskedShare * left), float64(halfAskedShare * arrived)
-}
-
-// gain returns by how much the total strain would fall if a cell moved to another shard.
-func (d *demand) gain(cell, to int) float64 {
-	from := d.group[cell]
-	fewer, more := d.change(cell, to)
-	before := d.strain(from, d.asked[from]) + d.strain(to, d.asked[to])
-	return before - d.strain(from, d.asked[from]-fewer) - d.strain(to, d.asked[to]+more)
+	return float64(halfAskedShare * sum)
 }
 
 func (d *demand) move(cell, to int) {
-	fewer, more := d.change(cell, to)
-	d.asked[d.group[cell]] -= fewer
-	d.asked[to] += more
 	here, there := d.held[d.group[cell]], d.held[to]
 	for _, t := range d.ties[cell] {
 		here[t.query] -= t.mass
@@ -131,12 +99,12 @@ func (d *demand) move(cell, to int) {
 	d.put(cell, to)
 }
 
-// anneal moves and swaps cells, within the shards' capacities, so that queries ask fewer shards, and those evenly.
-// It uses simulated annealing, whose temperature falls to 0 from first, in the unit of annealHeat. Moves that make the objective
+// anneal moves and swaps cells, within the shards' capacities, so that queries ask fewer shards. It uses simulated
+// annealing, whose temperature falls to 0 from first, in the unit of annealHeat. Moves that make the objective
 // worse must be possible, because cells that belong together move one by one, and the first move is a loss.
 func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand) {
 	d := newDemand(g, forecasts)
-	heat, steps := first*strainPower*d.totalStrain()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
+	heat, steps := first*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
 	for step := range steps {
 		i := rng.IntN(len(g.cells))
 		if len(d.ties[i]) == 0 {

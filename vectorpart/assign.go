@@ -35,7 +35,7 @@ type Shard struct {
 //	repeat: assign each cell to the nearest center with free capacity, those with
 //	        the worst second choice first; move the centers to their cells' mean
 //	move and swap cells while that brings them nearer, within the capacities
-//	with coverage, anneal so that queries ask fewer shards, and those evenly
+//	with coverage, anneal so that queries ask fewer shards
 func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]cluster.ShardID, error) {
 	g, err := grouped(set, coverage, shards)
 	if err != nil {

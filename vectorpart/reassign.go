@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// stayingPrice is the relative increase in demand.cost, over the result of Assign, that Reassign accepts in
+	// stayingPrice is the relative increase in shards asked, over the result of Assign, that Reassign accepts in
 	// order to keep rows on their shards.
 	stayingPrice = 0.02
 	// stayingHeat is the fraction of annealHeat at which Reassign starts annealing: enough to improve the
@@ -41,7 +41,7 @@ func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Pa
 		return nil, err
 	}
 	g.anneal(forecasts, stayingHeat*annealHeat, rand.New(rand.NewPCG(coverage.Generation, 3)))
-	if g.fullest() > max(slackRatio, fresh.fullest()) || newDemand(g, forecasts).cost() > (1+stayingPrice)*newDemand(fresh, forecasts).cost() {
+	if g.fullest() > max(slackRatio, fresh.fullest()) || newDemand(g, forecasts).asked() > (1+stayingPrice)*newDemand(fresh, forecasts).asked() {
 		return fresh.owners(), nil
 	}
 	return g.owners(), nil
