@@ -56,7 +56,7 @@ func TestCompose(t *testing.T) {
 	if got := sh.sql(url, contents); got != before || !strings.HasPrefix(got, fmt.Sprint(rows, "|")) {
 		t.Errorf("count and checksum: got %s, want %s with %d rows", got, before, rows)
 	}
-	onFourth, err := strconv.Atoi(sh.sql(strings.Replace(url, address, fourth, 1), "SELECT count(*) FROM items"))
+	onFourth, err := strconv.Atoi(sh.sql(strings.Replace(url, address, fourth, 1), "SET helios.shard_local = on; SELECT count(*) FROM items"))
 	if err != nil || onFourth < rows/5 || onFourth > rows*3/10 {
 		t.Errorf("rows on shard 4: got %d, %v; want about a quarter of %d", onFourth, err, rows)
 	}
