@@ -58,7 +58,7 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 		if err == nil {
 			return r.result(q, res), nil
 		}
-		if slot, elsewhere := relay.SlotOf(err); elsewhere && t.running.undo(ctx, false) && r.Redirect(slot) {
+		if u, elsewhere := relay.UnitOf(err); elsewhere && t.running.undo(ctx, false) && r.Redirect(u) {
 			continue // undo has left the wrong shard out of the transaction
 		}
 		seq := r.Report.Lacks

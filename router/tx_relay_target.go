@@ -25,7 +25,7 @@ func (t *Tx) aimer() relayAimer {
 	return relayAimer{r.clusterMap, r.placer, groupsOnly}
 }
 
-// aim chooses the slot whose shard gets a relayed statement. If its values lead to several shards, the router hands it
+// aim chooses the unit whose shard gets a relayed statement. If its values lead to several shards, the router hands it
 // back itself, at no round trip. The choice only saves round trips: the shard verifies it.
 func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error {
 	m, err := a.clusterMap()
@@ -38,20 +38,19 @@ func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error
 	case len(c.Routes) > 0:
 		return a.aimByRoutes(ctx, m, c, env)
 	case !c.Routines: // it reads only reference tables
-		c.Slot = relay.AnySlot
+		c.Unit = relay.Anywhere
 		return nil
 	}
-	var candidates []relay.Slot
+	var candidates []placement.Unit
 	if c.Beside != nil {
 		p, err := a.placer(m, c.Beside)
 		if err != nil {
 			return err
 		}
-		u, _ := p.Key(nil)
-		candidates = append(candidates, relay.Slot(u.N))
+		candidates = p.UnitsOf(nil)
 	}
 	if a.groupsOnly {
-		c.Slot = candidates[0]
+		c.Unit = candidates[0]
 		return nil
 	}
 	for _, arg := range c.Arguments {
@@ -62,46 +61,49 @@ func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error
 }
 
 // slotOfArgument returns the slot of the rows whose shard key is a function's argument.
-func slotOfArgument(ctx context.Context, m *cluster.Map, arg ir.Expr, env *exec.Env) relay.Slot {
+func slotOfArgument(ctx context.Context, m *cluster.Map, arg ir.Expr, env *exec.Env) placement.Unit {
 	v, err := exec.EvalConst(ctx, arg, env)
 	if err != nil || v.IsNull() {
-		return relay.AnySlot
+		return relay.Anywhere
 	}
-	return relay.Slot(placement.UnitOfKey(v, arg.Type(), len(m.Slots)).N)
+	return placement.UnitOfKey(v, arg.Type(), len(m.Slots))
 }
 
 func (a relayAimer) aimByRoutes(ctx context.Context, m *cluster.Map, c *relay.Call, env *exec.Env) error {
-	shard, slot := cluster.None, relay.AnySlot // without a key other than NULL, any shard finds no rows
+	shard, chosen := cluster.None, relay.Anywhere // without a key other than NULL, any shard finds no rows
 	for _, route := range c.Routes {
 		p, err := a.placer(m, route.Rel)
 		if err != nil {
 			return err
 		}
-		keys, ok := exec.RelayedKeys(ctx, env, route)
+		units, ok := exec.RelayedUnits(ctx, env, route, p)
 		if !ok {
 			return c.HandBack("cannot compute its shard keys in advance")
 		}
-		for _, key := range keys {
-			u, _ := p.Key(key)
-			owner := m.Slots[u.N].Shard
-			if slot != relay.AnySlot && owner != shard {
+		for _, u := range units {
+			owner, err := ownerOf(m, u)
+			if err != nil {
+				return c.HandBack("needs a unit that the router's map lacks")
+			}
+			if shard != cluster.None && owner != shard {
 				return c.HandBack("needs several shards")
 			}
-			if slot == relay.AnySlot || route.Rel.Placement.Strategy == catalog.Hash {
-				shard, slot = owner, relay.Slot(u.N)
+			if shard == cluster.None || route.Rel.Placement.Strategy != catalog.Single {
+				shard, chosen = owner, u
 			}
 		}
 	}
-	c.Slot = slot
+	c.Unit = chosen
 	return nil
 }
 
-// relayTarget returns the shard that aim has chosen, by the map of the attempt.
+// relayTarget returns the shard that aim has chosen, by the map of the attempt. The unit of the session's last
+// statement may be gone with its table.
 func (s *statement) relayTarget(ctx context.Context) ([]target, error) {
-	slot := s.env.Relay.Slot
-	if slot == relay.AnySlot {
-		return s.anywhere(ctx)
+	if u := s.env.Relay.Unit; u != relay.Anywhere {
+		if id, err := s.owner(u); err == nil {
+			return []target{{shard: id}}, nil
+		}
 	}
-	id, err := s.owner(placement.Unit{N: uint32(slot)})
-	return []target{{shard: id}}, err
+	return s.anywhere(ctx)
 }

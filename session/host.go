@@ -174,7 +174,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 		},
 	}
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s
-	s.relayer, s.standIn.session, s.intake.session = relayer{session: s, slot: relay.AnySlot}, s, s
+	s.relayer, s.standIn.session, s.intake.session = relayer{session: s, unit: relay.Anywhere}, s, s
 	s.intake.claim.Context, s.intake.claim.WaitsForLock = s.info.Context, s.intake.waitsForLock
 	s.statements = statementSet{session: s, byName: make(map[string]*prepared)}
 	s.counts = h.counts(db.OID)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -17,7 +18,7 @@ import (
 // relayer is the client's side of relayed statements, on a router. See package relay.
 type relayer struct {
 	session *Session
-	slot    relay.Slot // of the last statement that a shard has answered
+	unit    placement.Unit // of the last statement that a shard has answered
 	encoded struct {   // relay.Request.Settings, and of which
 		values *values
 		text   string
@@ -85,9 +86,9 @@ func (r *relayer) begin(ctx context.Context, st *prepared, params []types.Value,
 	}
 	s := r.session
 	key := relay.Key{Query: st.fingerprint().ID, Table: statement.Table()}
-	c := &relay.Call{Statement: statement, Key: key, Alone: s.tx.state == implicit && s.tx.only, Slot: r.slot}
+	c := &relay.Call{Statement: statement, Key: key, Alone: s.tx.state == implicit && s.tx.only, Unit: r.unit}
 	if s.tx.writes {
-		c.Slot = relay.AnySlot
+		c.Unit = relay.Anywhere
 	}
 	if !s.host.relays.Advise(c) {
 		*tries = 0
@@ -128,7 +129,7 @@ func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() err
 // adopt makes the effects of a statement on the shard's session those of the client's.
 func (r *relayer) adopt(c *relay.Call) {
 	s := r.session
-	r.slot = c.Slot
+	r.unit = c.Unit
 	for _, n := range c.Notices {
 		if s.repeated.isNew(n) {
 			s.info.Notice(n)

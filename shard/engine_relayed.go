@@ -2,11 +2,14 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
@@ -14,11 +17,11 @@ import (
 // confinement holds a relayed statement, or one that runs below it, to what this shard can answer alone: see package
 // relay. The methods of nil, which any other statement has, refuse nothing.
 type confinement struct {
-	ownership uint64   // the version of the map by which the router has chosen this shard
-	slots     []uint32 // those that hold all rows which the plan's scans need
+	ownership uint64           // the version of the map by which the router has chosen this shard
+	units     []placement.Unit // those that hold all rows which the plan's scans need
 }
 
-// confine computes the slots that a plan reads, and refuses it unless the shard owns them. It runs before the
+// confine computes the units that a plan reads, and refuses it unless the shard owns them. It runs before the
 // statement's snapshot is opened.
 func (t *Tx) confine(ctx context.Context, q *plan.Query, env *exec.Env) (*confinement, error) {
 	if !t.o.Info.Relayed() {
@@ -34,50 +37,55 @@ func (t *Tx) confine(ctx context.Context, q *plan.Query, env *exec.Env) (*confin
 		if err != nil {
 			return nil, err
 		}
-		keys, ok := exec.RelayedKeys(ctx, env, route)
+		units, ok := exec.RelayedUnits(ctx, env, route, table.Placer)
 		if !ok {
 			return nil, relay.Refusal("cannot compute its shard keys in advance")
 		}
-		for _, key := range keys {
-			u, _ := table.Placer.Key(key)
-			c.slots = append(c.slots, u.N)
-		}
+		c.units = append(c.units, units...)
 	}
-	slices.Sort(c.slots)
-	c.slots = slices.Compact(c.slots)
+	slices.SortFunc(c.units, func(a, b placement.Unit) int { return cmp.Or(cmp.Compare(a.Space, b.Space), cmp.Compare(a.N, b.N)) })
+	c.units = slices.Compact(c.units)
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
 	return c, c.checkReads(t.e)
 }
 
-// checkReads fails unless the shard owns the slots that the statement reads. Each scan calls it when it takes its set
+// checkReads fails unless the shard owns the units that the statement reads. Each scan calls it when it takes its set
 // of units, and then verifies by source.checkUnitsOwned that these stay. e.mu must be held.
 func (c *confinement) checkReads(e *Engine) error {
 	if c == nil {
 		return nil
 	}
-	return c.checkOwned(e, c.slots...)
+	return c.checkOwned(e, c.units...)
 }
 
-// checkWrite fails unless the shard owns the slot of a row that the statement writes.
-func (c *confinement) checkWrite(e *Engine, slot uint32) error {
+// checkWrite fails unless the shard owns the unit of a row that the statement writes. It also refuses a row outside
+// its zone, for which the router has the error or the warning.
+func (c *confinement) checkWrite(e *Engine, t *table, u placement.Unit) error {
 	if c == nil {
 		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return c.checkOwned(e, slot)
+	if err := c.checkOwned(e, u); err != nil {
+		return err
+	}
+	if p := &t.Rel.Placement; p.Strategy == catalog.Geo && !e.mu.roster.isInZone(e.opts.ID, p.Zones[placement.ZoneOf(u.N)].Name) {
+		return relay.Refusal("writes a row outside its zone")
+	}
+	return nil
 }
 
-func (c *confinement) checkOwned(e *Engine, slots ...uint32) error {
-	if len(slots) > 0 && e.pipeline.LeadingLocked() {
+func (c *confinement) checkOwned(e *Engine, units ...placement.Unit) error {
+	if len(units) > 0 && e.pipeline.LeadingLocked() {
 		if err := e.checkMapVersion(c.ownership); err != nil {
 			return err
 		}
 	}
-	owned := e.mu.units.of(0)
-	if at := slices.IndexFunc(slots, func(n uint32) bool { return !owned.has(n) }); at >= 0 {
-		return relay.Elsewhere(relay.Slot(slots[at]))
+	for _, u := range units {
+		if !e.mu.units.of(u.Space).has(u.N) {
+			return relay.Elsewhere(u)
+		}
 	}
 	return nil
 }

@@ -33,6 +33,15 @@ func (r roster) closed(id cluster.ShardID) bool {
 	return s.Closed()
 }
 
+// isInZone reports whether a shard is known to be in a zone.
+func (r roster) isInZone(id cluster.ShardID, zone string) bool {
+	if r.m == nil {
+		return false
+	}
+	s, _ := r.m.Shard(id)
+	return s.Zone == zone
+}
+
 // lacks reports whether a shard is known not to be in the map.
 func (r roster) lacks(id cluster.ShardID) bool {
 	if r.m == nil {

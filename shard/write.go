@@ -102,7 +102,7 @@ func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) 
 		}
 		return s.t.noteWriteToAllShards(s.m.Ownership)
 	}
-	if err := s.m.confined.checkWrite(s.e, u.N); err != nil {
+	if err := s.m.confined.checkWrite(s.e, t, u); err != nil {
 		return err
 	}
 	return s.t.registerUnit(ctx, u)

@@ -51,7 +51,7 @@ func (s site) and(other site) site {
 
 func siteOf(q *plan.Query, cat *catalog.Catalog) (s site) {
 	scope, needs := relay.ScopeOf(q, cat), q.Confinement()
-	if scope.Beyond != "" || scope.LocksReference || scope.Hashed && (needs.Unbounded || needs.Scatters) {
+	if scope.Beyond != "" || scope.LocksReference || scope.Keyed && (needs.Unbounded || needs.Scatters) {
 		return site{several: true}
 	}
 	for _, rel := range scope.Singles {
@@ -59,7 +59,7 @@ func siteOf(q *plan.Query, cat *catalog.Catalog) (s site) {
 	}
 	routes := slices.DeleteFunc(slices.Concat(needs.Reads, needs.Writes), func(r ir.Route) bool { return r.Keys == nil })
 	for _, r := range routes {
-		if !ir.PinnedRoute(r) || ir.RouteSignature(r) != ir.RouteSignature(routes[0]) {
+		if !ir.HashPlaced(r.Rel) || !ir.PinnedRoute(r) || ir.RouteSignature(r) != ir.RouteSignature(routes[0]) {
 			return site{several: true}
 		}
 		s = s.and(site{colocation: r.Rel.Placement.ColocationGroup()})

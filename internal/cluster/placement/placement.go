@@ -226,6 +226,15 @@ func (p *Placer) Key(key []types.Value) (u Unit, ok bool) {
 	return Unit{}, false
 }
 
+// UnitsOf returns the units that may hold the rows with one value of Placement.ConfiningColumns.
+func (p *Placer) UnitsOf(key []types.Value) []Unit {
+	if p.p.Strategy == catalog.Geo {
+		return p.ZoneUnits(key[0])
+	}
+	u, _ := p.Key(key)
+	return []Unit{u}
+}
+
 // rangeOf gives the index of the range that a key lies in; NULL lies in the last.
 func (p *Placer) rangeOf(key types.Value) int {
 	return sort.Search(len(p.splits), func(i int) bool {

@@ -8,8 +8,8 @@
 //   - The shard's session takes on the client's role and settings from a [Request], for one statement.
 //   - It refuses at run time whatever no shard can do alone: [Scope] says what a plan needs. It then
 //     undoes the statement, and the router runs it by its usual plan. No exception handler sees a refusal.
-//   - It refuses a plan unless it owns the slots of all rows that the plan depends on, by plan.Query.Confinement.
-//     It also refuses to write a row of another slot, or one whose entry in a global index would change.
+//   - It refuses a plan unless it owns the units of all rows that the plan depends on, by plan.Query.Confinement.
+//     It also refuses to write a row of another unit, or one whose entry in a global index would change.
 //   - What the router's session must learn comes back in a [Report].
 //
 // The router chooses the shard by the confinement of its own plan. For a statement that only calls functions it
@@ -25,10 +25,13 @@ package relay
 
 import (
 	"encoding/json"
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
@@ -158,24 +161,27 @@ func Refusal(why string) *types.Error {
 // IsRefusal reports whether err is a Refusal.
 func IsRefusal(err error) bool { return err != nil && types.CodeOf(err) == shardproto.NotRelayed }
 
-// Slot is a hash slot, or AnySlot.
-type Slot int32
+// Anywhere is the unit that leaves the choice of the shard to the router, which prefers one that the transaction has
+// written on.
+var Anywhere = placement.Unit{N: math.MaxUint32}
 
-// AnySlot leaves the choice of the shard to the router, which prefers one that the transaction has written on.
-const AnySlot Slot = -1
+const (
+	whyElsewhere = "needs a unit of another shard"
+	unitFormat   = "%d/%d"
+)
 
-const whyElsewhere = "needs a slot of another shard"
+// Elsewhere returns the Refusal of a statement that needs a unit which the shard does not own.
+func Elsewhere(u placement.Unit) *types.Error {
+	return Refusal(whyElsewhere).WithDetail(unitFormat, u.Space, u.N)
+}
 
-// Elsewhere returns the Refusal of a statement that needs a slot which the shard does not own.
-func Elsewhere(slot Slot) *types.Error { return Refusal(whyElsewhere).WithDetail("%d", slot) }
-
-// SlotOf returns the slot that an error of Elsewhere names; ok is false for any other.
-func SlotOf(err error) (_ Slot, ok bool) {
+// UnitOf returns the unit that an error of Elsewhere names; ok is false for any other.
+func UnitOf(err error) (u placement.Unit, ok bool) {
 	if !IsRefusal(err) || !strings.HasSuffix(types.AsError(err).Message, whyElsewhere) {
-		return 0, false
+		return u, false
 	}
-	n, err := strconv.ParseUint(types.AsError(err).Detail, 10, 31)
-	return Slot(n), err == nil
+	_, err = fmt.Sscanf(types.AsError(err).Detail, unitFormat, &u.Space, &u.N)
+	return u, err == nil
 }
 
 // Call is one execution of a relayed statement on the router. The session fills the first fields, and
@@ -187,8 +193,8 @@ type Call struct {
 	Request Request
 	// Wanted is how many values of each sequence to lend. The router raises it when the shard lacks some.
 	Wanted map[types.OID]int
-	// Slot is that of the shard to ask. It begins as the slot of the session's last statement.
-	Slot Slot
+	// Unit is one of the shard to ask. It begins as the unit of the session's last statement.
+	Unit placement.Unit
 
 	guess guess
 
@@ -204,29 +210,29 @@ func (c *Call) HandBack(why string) error {
 	return Refusal(why)
 }
 
-// guess is how a Call without routes has found its slot.
+// guess is how a Call without routes has found its unit.
 type guess struct {
-	candidates []Slot
-	chosen     int  // the position of the candidate that is tried; beyond them, Call.Slot stays as it began
+	candidates []placement.Unit
+	chosen     int  // the position of the candidate that is tried; beyond them, Call.Unit stays as it began
 	open       bool // a shard may still correct it
 }
 
-// Guess sets c.Slot to the candidate that was right the last time, or else to the first.
-func (c *Call) Guess(candidates []Slot) {
+// Guess sets c.Unit to the candidate that was right the last time, or else to the first.
+func (c *Call) Guess(candidates []placement.Unit) {
 	c.guess.candidates, c.guess.open = candidates, true
 	if c.guess.chosen < len(candidates) {
-		c.Slot = candidates[c.guess.chosen]
+		c.Unit = candidates[c.guess.chosen]
 	}
 }
 
-// Redirect corrects a guess by the slot that a shard has missed, and reports whether the statement is to be sent there.
-func (c *Call) Redirect(slot Slot) bool {
+// Redirect corrects a guess by the unit that a shard has missed, and reports whether the statement is to be sent there.
+func (c *Call) Redirect(u placement.Unit) bool {
 	if !c.guess.open {
 		return false
 	}
-	if c.guess.chosen = slices.Index(c.guess.candidates, slot); c.guess.chosen < 0 {
+	if c.guess.chosen = slices.Index(c.guess.candidates, u); c.guess.chosen < 0 {
 		c.guess.chosen = len(c.guess.candidates)
 	}
-	c.Slot, c.guess.open = slot, false
+	c.Unit, c.guess.open = u, false
 	return true
 }

@@ -13,8 +13,8 @@ import (
 type Scope struct {
 	// Singles has one table of each group that it uses, and each other single table.
 	Singles []*catalog.Relation
-	// Hashed and Reference say that it uses such tables.
-	Hashed, Reference bool
+	// Keyed says that it uses a table that is placed by hash, range or zone, and Reference a reference table.
+	Keyed, Reference bool
 	// Beyond says why no shard can run it alone, whatever rows it needs, as in "it …"; "" if one may.
 	Beyond string
 	// LocksReference says that it locks rows of a reference table. Each shard may do so for the foreign
@@ -80,14 +80,14 @@ func (s *scoper) use(rel *catalog.Relation, writes bool) {
 			s.Beyond = "uses a relation that the router provides"
 		case p.Strategy == catalog.Reference && !writes:
 			s.Reference = true
-		case p.Strategy != catalog.Single && !ir.HashPlaced(r):
-			s.Beyond = "writes a reference table, or uses a table that is not in slots"
+		case p.Strategy != catalog.Single && len(p.ConfiningColumns()) == 0:
+			s.Beyond = "writes a reference table, or uses a table that is placed by vector"
 		case writes && p.Shadow != 0:
 			s.Beyond = "writes a table whose placement is being changed"
 		case writes && r.HasExclusions():
 			s.Beyond = "checks an exclusion constraint, whose locks are spread"
-		case p.Strategy == catalog.Hash:
-			s.Hashed = true
+		case p.Strategy != catalog.Single:
+			s.Keyed = true
 		case !slices.ContainsFunc(s.Singles, func(other *catalog.Relation) bool { return other.Home() == r.Home() }):
 			s.Singles = append(s.Singles, r)
 		}

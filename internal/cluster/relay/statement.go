@@ -86,7 +86,7 @@ func Prepare(ctx context.Context, generic, q *plan.Query, cat *catalog.Catalog, 
 
 // route sets the fields by which a router finds the statement's shard. It returns false if there is no such shard.
 func (st *Statement) route(q *plan.Query, scope *Scope, calls calls, cat *catalog.Catalog) bool {
-	if scope.Hashed {
+	if scope.Keyed {
 		needs := q.Confinement()
 		if needs.Unbounded || needs.Scatters {
 			return false
@@ -104,9 +104,9 @@ func (st *Statement) route(q *plan.Query, scope *Scope, calls calls, cat *catalo
 		member = cmp.Or(cat.GroupMember(catalog.SchemaGroup, calls.schema), cat.GroupMember(catalog.DatabaseGroup, ""))
 		st.Beside, st.Arguments = member, calls.arguments
 	default:
-		return scope.Reference && !scope.Hashed && !st.Routines
+		return scope.Reference && !scope.Keyed && !st.Routines
 	}
-	if member != nil && member.Placement.Group != "" && len(st.Routes) <= 1 && !scope.Hashed {
+	if member != nil && member.Placement.Group != "" && len(st.Routes) <= 1 && !scope.Keyed {
 		st.Home = member.Home()
 	}
 	return true

@@ -73,6 +73,18 @@ func (p *Placement) ColocationGroup() uint32 {
 	return p.ColocationID
 }
 
+// ConfiningColumns returns the columns whose values confine a table's rows to a slot, a range or a zone. It returns
+// nil for the other strategies.
+func (p *Placement) ConfiningColumns() []int16 {
+	switch p.Strategy {
+	case Hash, Range:
+		return p.KeyColumns
+	case Geo:
+		return []int16{p.ZoneColumn}
+	}
+	return nil
+}
+
 // RangeUnit returns the unit number of the range with an index in key order.
 func (p *Placement) RangeUnit(index int) uint32 {
 	if p.RangeUnits == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
-// Confinement says which rows of sharded tables a plan depends on. The keys of its routes can be computed before
-// the plan runs.
+// Confinement says which rows of sharded tables a plan depends on. The keys of its routes are values of
+// Placement.ConfiningColumns, which can be computed before the plan runs.
 type Confinement struct {
 	// Reads has the routes of the scans. Unless Unbounded is set, the plan has the same result and effects
 	// over any part of the tables that includes the rows of these routes.
@@ -249,14 +249,17 @@ func crossesShards(w *ir.Watch) bool {
 	if w.Side == ir.ParentSide {
 		other = w.Child
 	}
-	return ir.HashPlaced(other) && !ReferenceOnOneShard(w.Child, w.Columns, w.Parent, w.RefColumns)
+	return isKeyed(other) && !ReferenceOnOneShard(w.Child, w.Columns, w.Parent, w.RefColumns)
 }
 
-// add appends a route to a list, unless that has one to the same slots.
+// add appends a route to a list, unless that has one to the same units.
 func (c *confiner) add(list *[]ir.Route, r ir.Route) {
 	var id strings.Builder
 	id.WriteString(strconv.FormatBool(list == &c.found.Reads))
 	id.WriteString(strconv.Itoa(int(r.Rel.Home())) + "/" + strconv.Itoa(int(r.Rel.Placement.ColocationGroup())))
+	if isKeyed(r.Rel) && !ir.HashPlaced(r.Rel) { // its units are its own
+		id.WriteString("/" + strconv.Itoa(int(r.Rel.OID)))
+	}
 	for _, k := range r.Keys {
 		id.WriteString("|" + keyOfValues(k))
 	}

@@ -120,17 +120,18 @@ func (row origins) byAttr(attrs []int) origins {
 	return row.mapped(func(at int, o origin) (int, origin) { return attrs[at], o })
 }
 
-// shardKeyOf returns the values of the shard key for rows of a table with these origins. A single table needs none.
+// shardKeyOf returns the values of a table's confining columns for rows with these origins. A single table needs none.
 func shardKeyOf(rel *catalog.Relation, row origins) (keys []ir.KeyCond, fixed bool) {
-	if !ir.HashPlaced(rel) {
+	columns := rel.Placement.ConfiningColumns()
+	if len(columns) == 0 {
 		return nil, rel.Placement.Strategy == catalog.Single
 	}
-	for _, num := range rel.Placement.KeyColumns {
+	for _, num := range columns {
 		if k := row[int(num)-1].values; k != nil && hashesAs(*k, rel.Columns[num-1].Type.OID) {
 			keys = append(keys, *k)
 		}
 	}
-	if len(keys) == len(rel.Placement.KeyColumns) {
+	if len(keys) == len(columns) {
 		return keys, true
 	}
 	if same := row[identifyingAttr(rel)].row; same != nil && same.Rel.OID == rel.OID {
@@ -138,6 +139,9 @@ func shardKeyOf(rel *catalog.Relation, row origins) (keys []ir.KeyCond, fixed bo
 	}
 	return nil, false
 }
+
+// isKeyed reports whether the values of some columns say where a table's rows are.
+func isKeyed(rel *catalog.Relation) bool { return len(rel.Placement.ConfiningColumns()) > 0 }
 
 // hashesAs reports whether values have the hash of the equal values of a type.
 func hashesAs(k ir.KeyCond, column types.OID) bool {
@@ -362,7 +366,7 @@ func (p *prover) derive(n ir.Node, f *frameOrigins) origins {
 
 func (p *prover) ofScan(n *ir.Scan, f *frameOrigins) origins {
 	row := p.implied(ir.Conjuncts(n.Filter), nil, f)
-	if !ir.HashPlaced(n.Rel) || identifyingAttr(n.Rel) < 0 {
+	if !isKeyed(n.Rel) || identifyingAttr(n.Rel) < 0 {
 		return row
 	}
 	at := slices.Index(n.Attrs, identifyingAttr(n.Rel))
