@@ -58,6 +58,9 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 		if err == nil {
 			return r.result(q, res), nil
 		}
+		if relay.IsRefusal(err) { // under helios.tx_scope, the snapshot would bind the transaction to this shard
+			t.dropSnapshot()
+		}
 		if u, elsewhere := relay.UnitOf(err); elsewhere && t.running.undo(ctx, false) && r.Redirect(u) {
 			continue // undo has left the wrong shard out of the transaction
 		}

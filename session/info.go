@@ -40,7 +40,8 @@ type Info struct {
 	notice func(*types.Error)
 	status func(name, value string)
 
-	relayed atomic.Bool // a router's session runs a client's statement
+	relayed      atomic.Bool // a router's session runs a client's statement
+	relayedFixed atomic.Bool // relay.Request.Fixed of the last one
 
 	atClose []func()
 

@@ -68,10 +68,16 @@ func (r *relayer) statement(ctx context.Context, st *prepared, params []types.Va
 		}
 		return made, err
 	})
-	if known == nil || known.Routines && s.values.often().isolation != ReadCommitted {
+	if known == nil || r.seemsToWrite(q, known) {
 		return nil, err
 	}
 	return known, nil
+}
+
+// seemsToWrite reports whether a serializable transaction would count a statement as a write only because it is
+// relayed. One that has only read must not be validated.
+func (r *relayer) seemsToWrite(q *plan.Query, relayed *relay.Statement) bool {
+	return r.session.values.often().serializable && q.ReadOnly && !relayed.Plan.ReadOnly
 }
 
 // begin decides whether to relay this attempt of a statement, and returns nil if not. tries counts the

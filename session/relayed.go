@@ -53,6 +53,9 @@ const (
 // Relayed reports whether a router's session runs a client's statement just now.
 func (i *Info) Relayed() bool { return i.relayed.Load() }
 
+// RelayedAtSnapshot reports whether it runs one of a transaction that has one snapshot.
+func (i *Info) RelayedAtSnapshot() bool { return i.relayed.Load() && i.relayedFixed.Load() }
+
 // begin takes on a client's session.
 func (r *standIn) begin(text string) (err error) {
 	s := r.session
@@ -68,6 +71,7 @@ func (r *standIn) begin(text string) (err error) {
 	clear(s.repeated.current) // of other clients
 	s.lastDrawn = 0
 	r.active, r.own, r.report, r.refusal, r.notices = true, s.values, relay.Report{ID: r.request.ID}, nil, 0
+	s.info.relayedFixed.Store(r.request.Fixed)
 	s.info.relayed.Store(true)
 	r.become(r.client.obeyed)
 	return nil
@@ -213,8 +217,6 @@ func (r *standIn) admit(st *prepared) error {
 		return r.refuseNow("writes below a function that is not volatile")
 	case !s.routines.running() || st.own:
 		return r.refusal
-	case r.request.Fixed && len(q.Relations) > 0:
-		return r.refuseNow("runs a routine's statement at the transaction's snapshot")
 	}
 	return cmp.Or(r.refusal, eachTableLock(q, r.lock))
 }

@@ -127,6 +127,7 @@ type conn struct {
 	mu struct {
 		syncutil.Mutex
 		next    shardproto.Context // the next statement's context; its versions persist across statements
+		below   shardproto.Context // the part of the last one that the routines of a relayed statement may share
 		older   bool               // the next statement is planned with an older catalog
 		asked   string             // session.AskedSetting of the next definition, "" for none
 		bulk    bool               // session.BulkIndexSetting of the next definition

@@ -45,7 +45,7 @@ func (e *Engine) setContext(ctx context.Context, c *conn, text string) error {
 	c.mu.Lock()
 	next, err := shardproto.Parse(text, c.mu.next.Versions)
 	if err == nil {
-		c.mu.next = next
+		c.mu.next, c.mu.below = next, snapshotOf(&next)
 	}
 	c.mu.Unlock()
 	if next.Above != 0 {
@@ -85,11 +85,23 @@ func (c *conn) plannedOwnership() uint64 {
 	return c.mu.next.Ownership
 }
 
-// takeContext returns and clears the statement context that the router sent. The versions remain.
+// snapshotOf returns the part of a context that says at which snapshot its statement reads.
+func snapshotOf(c *shardproto.Context) shardproto.Context {
+	return shardproto.Context{
+		Versions: c.Versions, Snapshot: c.Snapshot, Mode: c.Mode, Silent: c.Silent, AnyNode: c.AnyNode, Floor: c.Floor,
+		Serializable: c.Serializable, SerialSnapshot: c.SerialSnapshot,
+	}
+}
+
+// takeContext returns and clears the statement context that the router sent. The versions remain. So does a
+// transaction's snapshot, for the routines of a relayed statement.
 func (c *conn) takeContext() statementContext {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := statementContext{Context: c.mu.next}
+	if m.Snapshot == 0 && c.mu.below.Snapshot != 0 && c.info.RelayedAtSnapshot() {
+		m.Context = c.mu.below
+	}
 	c.mu.next = shardproto.Context{Versions: m.Versions}
 	if m.Ownership == 0 {
 		m.Schema = 0

@@ -50,7 +50,7 @@ type Request struct {
 	ReadOnly bool      `json:"readOnly,omitempty"`
 	// Reads says that the router sends the statement as a read: outside the transaction, and perhaps twice.
 	Reads bool `json:"reads,omitempty"`
-	// Fixed says that the transaction has one snapshot, which the statements of routines would not get.
+	// Fixed says that the transaction has one snapshot, at which the statements of routines read too.
 	Fixed bool `json:"fixed,omitempty"`
 	// Gated are the tables whose users must first queue behind a LOCK TABLE, on the router.
 	Gated []types.OID `json:"gated,omitempty"`
