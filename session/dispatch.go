@@ -44,8 +44,14 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 	case *sql.Execute:
 		return s.execute(ctx, x, po, limit, w)
 	case *sql.Call:
+		if done, err := s.relayer.command(ctx, po, w); done || err != nil {
+			return "CALL", err
+		}
 		return s.call(ctx, x, po, w)
 	case *sql.Do:
+		if done, err := s.relayer.command(ctx, po, w); done || err != nil {
+			return "DO", err
+		}
 		return "DO", doBlock(ctx, s, x)
 	case *sql.Subscription:
 		return subscribe(ctx, s, x, po)

@@ -90,18 +90,23 @@ func (r *relayer) begin(ctx context.Context, st *prepared, params []types.Value,
 	if statement == nil {
 		return nil, err
 	}
+	return r.newCall(statement, st.fingerprint().ID, tries), nil
+}
+
+// newCall begins an attempt of a statement with a fingerprint. It returns nil if there is to be none.
+func (r *relayer) newCall(statement *relay.Statement, fingerprint int64, tries *int) *relay.Call {
 	s := r.session
-	key := relay.Key{Query: st.fingerprint().ID, Table: statement.Table()}
+	key := relay.Key{Query: fingerprint, Table: statement.Table()}
 	c := &relay.Call{Statement: statement, Key: key, Alone: s.tx.state == implicit && s.tx.only, Unit: r.unit}
 	if s.tx.writes {
 		c.Unit = relay.Anywhere
 	}
-	if !s.host.relays.Advise(c) {
+	if *tries == 0 || !s.host.relays.Advise(c) {
 		*tries = 0
-		return nil, nil
+		return nil
 	}
 	*tries--
-	return c, nil
+	return c
 }
 
 // run calls query, which runs c.Plan with env. If the shard refuses it, run asks for another attempt that

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
@@ -33,6 +34,7 @@ type standIn struct {
 	notices   int
 
 	known map[string]*clientSettings // by relay.Request.Settings
+	empty *prepared                  // see openForCommand
 }
 
 // clientSettings are a client's settings as they are shown, and as the shard obeys them.
@@ -125,21 +127,24 @@ func (r *standIn) become(v *values) {
 func (r *standIn) run(ctx context.Context, po *portal, w pgwire.ResultWriter) (tag string, err error) {
 	s := r.session
 	defer r.end()
-	if _, setting := engineSetting(po.statement.parsed.Statement); setting || !isQuery(po.statement.parsed.Statement) {
-		return "", r.refuse("is not a query")
-	}
 	r.statement = po.statement
-	q, err := s.planned(po.statement)
+	q, err := r.prepare(ctx, po.statement)
 	if err != nil {
 		return "", err
 	}
 	var sub subtransaction
-	if routinesOf(s); s.tx.state == inBlock && (!q.ReadOnly || q.Nests) { // an implicit transaction ends with any error
+	if s.tx.state == inBlock && (!q.ReadOnly || q.Nests) { // an implicit transaction ends with any error
 		if sub, err = beginSubtransaction(ctx, &s.routines); err != nil {
 			return "", err
 		}
 	}
-	if tag, err = s.run(ctx, po, 0, w); err == nil {
+	if runsRoutine(po.statement.parsed.Statement) {
+		err = r.openForCommand(ctx)
+	}
+	if err == nil {
+		tag, err = s.run(ctx, po, 0, w)
+	}
+	if err == nil {
 		err = r.finishDeferred(ctx)
 	}
 	if types.CodeOf(err) == shardproto.Restart && (!q.ReadOnly || q.Nests) { // the router's usual plan keeps its locks between runs
@@ -158,6 +163,23 @@ func (r *standIn) run(ctx context.Context, po *portal, w pgwire.ResultWriter) (t
 		r.changed(q.Target, q.Kind, -po.result.Count())
 	}
 	return tag, err
+}
+
+// prepare returns the plan of the relayed statement, or the one that stands for a command.
+func (r *standIn) prepare(ctx context.Context, st *prepared) (*plan.Query, error) {
+	s := r.session
+	routinesOf(s) // subtransactions need its host
+	if runsRoutine(st.parsed.Statement) {
+		q := new(relay.Command).Query()
+		if err := prepareNesting(ctx, s, q); err != nil {
+			return nil, err
+		}
+		return q, nil
+	}
+	if _, setting := engineSetting(st.parsed.Statement); setting || !isQuery(st.parsed.Statement) {
+		return nil, r.refuse("is not a query")
+	}
+	return s.planned(st)
 }
 
 // finishDeferred runs what waits for the commit. In a transaction block that is the router's to keep.

@@ -156,6 +156,9 @@ func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.
 	case *sql.Copy:
 		return nil, types.Errorf("0A000", "cannot COPY to or from the client in a function")
 	}
+	if runsRoutine(stmt.Statement) {
+		return &routineCommand{h, st}, nil
+	}
 	if !isQuery(stmt.Statement) {
 		return &routineCommand{h, st}, h.session.standIn.forbid("runs a command")
 	}
@@ -291,6 +294,9 @@ func (h *routineHost) Subtransaction(ctx context.Context, run func() error) (fai
 
 func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (err error) {
 	s := h.session
+	if err := s.standIn.forbid("ends its transaction"); err != nil {
+		return err
+	}
 	if s.tx.state != implicit || s.tx.several {
 		return types.Errorf("2D000", "invalid transaction termination")
 	}

@@ -75,9 +75,7 @@ func (c *routineCommand) Run(ctx context.Context, _ int) (*plpgsql.Result, error
 	s := c.host.session
 	c.host.nest()
 	out := &collector{session: s, result: &plpgsql.Result{Rows: c.host.NewRows()}}
-	switch c.statement.parsed.Statement.(type) {
-	case *sql.Call, *sql.Do: // they may end the transaction
-	default:
+	if !runsRoutine(c.statement.parsed.Statement) { // those may end the transaction
 		several := s.tx.several
 		s.tx.several = true
 		defer func() { s.tx.several = several }()
@@ -138,7 +136,7 @@ func doBlock(ctx context.Context, s *Session, x *sql.Do) error {
 // bindProcedure binds a CALL of a user's procedure; it returns nil for the engine's procedures.
 func bindProcedure(s *Session, x *sql.Call, st *prepared) (*binder.ProcedureCall, error) {
 	if name := x.Func.Name; s.inner() || len(name) > 1 && name[len(name)-2] == "helios" {
-		return nil, nil
+		return nil, s.standIn.forbid("calls a procedure of the engine")
 	}
 	bind := func() (*binder.ProcedureCall, error) {
 		env := s.bindEnv(st.declared)
@@ -148,6 +146,9 @@ func bindProcedure(s *Session, x *sql.Call, st *prepared) (*binder.ProcedureCall
 	version := s.catalog().Version()
 	call, err := bind()
 	if call == nil {
+		if refusal := s.standIn.forbid("names what the shard does not know"); refusal != nil {
+			return nil, refusal
+		}
 		again, unbound := s.renewed(cmp.Or[error](err, types.Errorf("42883", "procedure %s does not exist", x.Func.Name.String())), version)
 		switch {
 		case again:

@@ -12,8 +12,8 @@
 //     It also refuses to write a row of another unit, or one whose entry in a global index would change.
 //   - What the router's session must learn comes back in a [Report].
 //
-// The router chooses the shard by the confinement of its own plan. For a statement that only calls functions it
-// guesses, and the shard corrects it with [Elsewhere]. Nothing but the number of round trips depends on that choice.
+// The router chooses the shard by the confinement of its own plan. For a statement that only calls functions, and for
+// a [Command], it guesses, and the shard corrects it with [Elsewhere]. Only the number of round trips depends on that choice.
 //
 // Sequences stay with the router, which holds blocks of their values. It lends some with the request, and
 // takes back those that were not used, so a session's values ascend whichever way its statements go.

@@ -54,9 +54,7 @@ func (st *Statement) Table() types.OID {
 // shards whatever its values are, or because that plan is one request anyway. q is the variant of generic for one
 // execution. text gives the statement's SQL.
 func Prepare(ctx context.Context, generic, q *plan.Query, cat *catalog.Catalog, text func() string) (*Statement, error) {
-	opaque := func(oid types.OID) bool { return !transferable(oid) }
-	opaqueColumn := func(c plan.ResultColumn) bool { return opaque(c.Type.OID) }
-	if slices.ContainsFunc(q.ParamTypes, opaque) || slices.ContainsFunc(q.Columns, opaqueColumn) {
+	if !hasTransferableValues(q) {
 		return nil, nil
 	}
 	if one, err := isOneRequest(ctx, q, cat); one || err != nil {
@@ -66,9 +64,20 @@ func Prepare(ctx context.Context, generic, q *plan.Query, cat *catalog.Catalog, 
 	if scope.Beyond != "" || scope.LocksReference || calls.notifies {
 		return nil, nil
 	}
+	return assemble(q, scope, calls, cat, text), nil
+}
+
+func hasTransferableValues(q *plan.Query) bool {
+	opaque := func(oid types.OID) bool { return !transferable(oid) }
+	opaqueColumn := func(c plan.ResultColumn) bool { return opaque(c.Type.OID) }
+	return !slices.ContainsFunc(q.ParamTypes, opaque) && !slices.ContainsFunc(q.Columns, opaqueColumn)
+}
+
+// assemble returns the relayed form of a plan that a shard may run, or nil if no shard is likely to have its rows.
+func assemble(q *plan.Query, scope *Scope, calls calls, cat *catalog.Catalog, text func() string) *Statement {
 	st := &Statement{Routines: q.Nests || len(q.Triggers) > 0, draws: calls.draws}
 	if !st.route(q, scope, calls, cat) {
-		return nil, nil
+		return nil
 	}
 	sql, digest := text(), fnv.New32a()
 	for _, c := range q.Columns {
@@ -81,7 +90,7 @@ func Prepare(ctx context.Context, generic, q *plan.Query, cat *catalog.Catalog, 
 		Target: q.Target, Relations: q.Relations, Permissions: q.Permissions, CatalogVersion: q.CatalogVersion,
 	}
 	st.Held = !st.Plan.ReadOnly || st.Plan.Volatile || calls.ofSession
-	return st, nil
+	return st
 }
 
 // route sets the fields by which a router finds the statement's shard. It returns false if there is no such shard.
