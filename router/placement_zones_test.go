@@ -10,6 +10,25 @@ import (
 
 const byZone = " WITH (helios.strategy = 'geo', helios.zone_column = 'country', helios.zones = 'eu = de; us = us')"
 
+func TestZoneOfAnotherSpelling(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE EXTENSION citext")
+	for _, x := range []struct{ typ, eu, us, other string }{
+		{"citext", "de", "us", "US"}, {"numeric", "1", "2", "2.0"}, {"interval", "1h", "1day", "24h"},
+	} {
+		fill := strings.NewReplacer("<type>", x.typ, "<eu>", x.eu, "<us>", x.us, "<other>", x.other).Replace
+		create := "CREATE TABLE t (z <type>, id int, PRIMARY KEY (z, id)) WITH (strategy = 'geo', zone_column = 'z', zones = "
+		c.gives(fill(create+"'eu = <other>; us = <us>')"), "ERROR 22023")
+		c.must(fill(create + "'eu = <eu>; us = <us>'); INSERT INTO t VALUES ('<eu>', 1), ('<us>', 1), ('<us>', 2)"))
+		c.gives(fill("SELECT 'rows', count(*) FROM t WHERE z = '<other>'"), "rows|2\n")
+		c.gives(fill("DELETE FROM t WHERE z = '<other>' AND id = 2"), "DELETE 1")
+		c.gives(fill("INSERT INTO t VALUES ('<other>', 1)"), "ERROR 23505")
+		c.gives(fill("INSERT INTO t VALUES ('<other>', 3)"), "INSERT 0 1")
+		c.must("DROP TABLE t")
+	}
+}
+
 // TestDigestKeys requires that unique keys behave the same with digests as with values.
 func TestDigestKeys(t *testing.T) {
 	w := newWorld(t, 3)

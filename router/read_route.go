@@ -199,9 +199,7 @@ func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement
 	switch {
 	case fixed && keyHas(route.Rel, route.Rel.Placement.ZoneColumn):
 		for _, key := range keys {
-			if u, ok := p.ZoneKey(key); ok {
-				units = append(units, u)
-			}
+			units = append(units, p.ZoneKey(key)...)
 		}
 	case route.Zone != nil:
 		zones, _, err := exec.KeyCombinations(ctx, env, []ir.KeyCond{*route.Zone}, math.MaxInt)

@@ -51,7 +51,7 @@ type Placer struct {
 	keys   []int // positions in the row of the columns that are hashed or compared
 	types  []types.Type
 	splits []types.Value // range
-	zones  map[string]uint32
+	zones  zoneIndex
 	vector int // position of the vector column
 
 	set      *centroids.Set // vector, once trained
@@ -93,11 +93,9 @@ func For(rel *catalog.Relation, slots int) (*Placer, error) {
 		}
 	case catalog.Geo:
 		nums, _ = rel.PrimaryKey.Columns()
-		p.zones = map[string]uint32{}
-		for i, z := range p.p.Zones {
-			for _, v := range z.Values {
-				p.zones[v] = uint32(i)
-			}
+		var err error
+		if p.zones, err = indexZones(rel); err != nil {
+			return nil, fmt.Errorf("zones of table %s: %w", rel.Name, err)
 		}
 	}
 	for _, n := range nums {
@@ -286,50 +284,6 @@ func (p *Placer) hash(key []types.Value) uint64 {
 	}
 	return hashring.Hash(types.AppendCanonicalRow(nil, key, p.types))
 }
-
-// zone places a row by its zone column, then by hash inside the zone.
-func (p *Placer) zone(v types.Value, key []types.Value) (Unit, error) {
-	col := &p.rel.Columns[p.p.ZoneColumn-1]
-	if v.IsNull() {
-		return Unit{}, types.Errorf("23502", "null value in zone column %q of relation %q", col.Name, p.rel.Name)
-	}
-	text := string(types.AppendText(nil, col.Type, types.Relabel(col.Type, v, nil), nil))
-	z, ok := p.zones[text]
-	if !ok {
-		return Unit{}, types.Errorf("23514", "no zone of table %q has the value %q", p.rel.Name, text).
-			WithHint("The table's option helios.zones lists the values of each zone.")
-	}
-	return Unit{Space: p.rel.Space(), N: z*zoneParts + uint32(hashring.Slot(p.hash(key), zoneParts))}, nil
-}
-
-// ZoneKey places a row of a geo-placed table by its primary key, which has the zone column
-// in it; ok is false when no zone has its value.
-func (p *Placer) ZoneKey(key []types.Value) (u Unit, ok bool) {
-	for i, k := range p.keys {
-		if k == int(p.p.ZoneColumn)-1 {
-			u, err := p.zone(key[i], key)
-			return u, err == nil
-		}
-	}
-	return Unit{}, false
-}
-
-// ZoneUnits gives the units of the zone with this value, for statements that fix it.
-func (p *Placer) ZoneUnits(v types.Value) []Unit {
-	col := &p.rel.Columns[p.p.ZoneColumn-1]
-	z, ok := p.zones[string(types.AppendText(nil, col.Type, types.Relabel(col.Type, v, nil), nil))]
-	if v.IsNull() || !ok {
-		return nil
-	}
-	units := make([]Unit, zoneParts)
-	for i := range units {
-		units[i] = Unit{Space: p.rel.Space(), N: z*zoneParts + uint32(i)}
-	}
-	return units
-}
-
-// ZoneOf gives the index of the zone that a unit of a geo-placed table belongs to.
-func ZoneOf(n uint32) int { return int(n / zoneParts) }
 
 // cell places a row of a vector-placed table: by its nearest centroid, or, before
 // training and for rows without a vector, by the hash of the primary key.

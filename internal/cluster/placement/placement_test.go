@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -37,16 +38,43 @@ func TestZoneKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, ok := p.ZoneKey([]types.Value{region, id}); !ok || got != want {
-			t.Errorf("got %s, %t, want %s", got, ok, want)
+		if got := p.ZoneKey([]types.Value{region, id}); len(got) != 1 || got[0] != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 		if units := p.ZoneUnits(region); units[int(want.N)%len(units)] != want {
 			t.Errorf("%s is not where the zone's units %v have it", want, units)
 		}
 	})
 	for _, region := range []types.Value{types.Text("xx"), types.Null} {
-		if u, ok := p.ZoneKey([]types.Value{region, types.Int(1)}); ok {
-			t.Errorf("zone %v has unit %s", region, u)
+		if units := p.ZoneKey([]types.Value{region, types.Int(1)}); units != nil {
+			t.Errorf("zone %v has units %s", region, units)
+		}
+	}
+}
+
+// Release 0.6.0 accepted such a definition, and placed each row by its spelling.
+func TestEqualValuesInTwoZones(t *testing.T) {
+	numeric := types.T(types.NumericOID)
+	p, err := placement.For(&catalog.Relation{
+		OID: 17000, Name: "g", Columns: []catalog.Column{{Num: 1, Name: "region", Type: numeric}},
+		PrimaryKey: &catalog.Index{Unique: true, Primary: true, Keys: []catalog.IndexKey{{Column: 1}}},
+		Placement: catalog.Placement{
+			Strategy: catalog.Geo, ZoneColumn: 1,
+			Zones: []catalog.Zone{{Name: "eu", Values: []string{"1"}}, {Name: "us", Values: []string{"1.0"}}},
+		},
+	}, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sought, _ := types.ParseText(numeric, "1.00", nil)
+	for zone, text := range []string{"1", "1.0"} {
+		v, _ := types.ParseText(numeric, text, nil)
+		u, err := p.Row(types.Row{v})
+		if err != nil || placement.ZoneOf(u.N) != zone {
+			t.Errorf("%s is placed in %s, %v", text, u, err)
+		}
+		if !slices.Contains(p.ZoneUnits(sought), u) || !slices.Contains(p.ZoneKey([]types.Value{sought}), u) {
+			t.Errorf("a search for 1.00 misses %s", text)
 		}
 	}
 }

@@ -281,6 +281,7 @@ func (b *builder) geoPlacement(p catalog.Placement, key []int16, o catalog.Place
 	}
 	p.ZoneColumn = zone[0]
 	c := b.rel.Columns[zone[0]-1]
+	listed := map[string]string{} // the zone of each value, however it is spelled
 	for _, z := range o.Zones {
 		next := catalog.Zone{Name: z.Name}
 		for _, text := range z.Values {
@@ -289,6 +290,11 @@ func (b *builder) geoPlacement(p catalog.Placement, key []int16, o catalog.Place
 				return p, types.Errorf("22023", "invalid value in helios.zones: %q", text).
 					WithDetail("%s", types.AsError(err).Message)
 			}
+			key := string(types.AppendCanonical(nil, v, c.Type))
+			if other, ok := listed[key]; ok && other != z.Name {
+				return p, types.Errorf("22023", "helios.zones has the value %q in zones %q and %q", text, other, z.Name)
+			}
+			listed[key] = z.Name
 			next.Values = append(next.Values, types.ToText(c.Type, v))
 		}
 		p.Zones = append(p.Zones, next)
