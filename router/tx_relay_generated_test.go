@@ -113,8 +113,11 @@ func (g *tenantStatements) statement(number int) string {
 	if g.IntN(4) == 0 {
 		text = "WITH w AS (" + g.write() + ") SELECT concat(count(*), '/', sum(n)) FROM w"
 	}
-	if g.IntN(3) == 0 {
+	switch g.IntN(9) {
+	case 0, 1:
 		return fmt.Sprintf("SELECT answer($q$%s$q$) AS answer%d", text, number)
+	case 2:
+		return fmt.Sprintf("DO $d$ BEGIN INSERT INTO answered VALUES (%d, %d, answer($q$%s$q$)); END $d$", g.org, number, text)
 	}
 	return text
 }
@@ -138,7 +141,8 @@ func TestRelayedAgreesWithSplit(t *testing.T) {
 	compare := func() {
 		text := g.statement(count)
 		if count++; g.IntN(5) == 0 {
-			text = fmt.Sprintf("BEGIN; UPDATE note SET n = (n + 1) %% 5 WHERE org = %d AND id = 1; %s; COMMIT", g.org, text)
+			begin := g.pick("BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ", "BEGIN ISOLATION LEVEL SERIALIZABLE")
+			text = fmt.Sprintf("%s; UPDATE note SET n = (n + 1) %% 5 WHERE org = %d AND id = 1; %s; COMMIT", begin, g.org, text)
 		}
 		before := r.Stats().RoundTrips
 		got, want := withoutMessage(c.run(text)), withoutMessage(split.run(text))
@@ -168,7 +172,7 @@ func TestRelayedAgreesWithSplit(t *testing.T) {
 		}
 	}
 	split.must("RESET ROLE")
-	for _, table := range []string{"project", "note", "task", "history"} {
+	for _, table := range []string{"project", "note", "task", "history", "answered"} {
 		text := "SELECT t::text FROM " + table + " t ORDER BY 1"
 		if got, want := owner.must(text), split.must(text); got != want {
 			t.Errorf("%s has\n%s\nwant\n%s", table, got, want)

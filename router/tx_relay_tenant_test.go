@@ -21,6 +21,7 @@ CREATE TABLE note (org bigint, id int, n int, project int, kind int REFERENCES k
 	FOREIGN KEY (org, project) REFERENCES project ON DELETE CASCADE) WITH (shard_key = 'org');
 CREATE TABLE task (id int PRIMARY KEY, org int, n int, code int UNIQUE) WITH (shard_key = 'org');
 CREATE TABLE history (org int, id int, n int) WITH (shard_key = 'org');
+CREATE TABLE answered (org int, number int, answer text) WITH (shard_key = 'org');
 CREATE INDEX ON task (org, n);
 INSERT INTO kind VALUES (0, 'zero'), (1, 'one');
 INSERT INTO project SELECT o, i, (o + i) % 4 FROM generate_series(1, 6) o, generate_series(1, 4) i;
@@ -38,7 +39,7 @@ CREATE FUNCTION answer(query text) RETURNS text LANGUAGE plpgsql AS $$
 	DECLARE v text; BEGIN EXECUTE query INTO v; RETURN v; EXCEPTION WHEN OTHERS THEN RETURN SQLSTATE; END $$;
 CREATE FUNCTION tenant() RETURNS int LANGUAGE sql STABLE AS $$ SELECT current_setting('app.org')::int $$;
 CREATE ROLE app;
-GRANT ALL ON kind, project, note, task, history TO app;
+GRANT ALL ON kind, project, note, task, history, answered TO app;
 ALTER TABLE project ENABLE ROW LEVEL SECURITY;
 ALTER TABLE note ENABLE ROW LEVEL SECURITY;
 ALTER TABLE task ENABLE ROW LEVEL SECURITY;
