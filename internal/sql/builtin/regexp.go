@@ -346,10 +346,15 @@ func regexpReplace(ctx *Context, a []types.Value) (types.Value, error) {
 	if err != nil {
 		return types.Null, err
 	}
-	return replaceMatches(ctx, a[0].AsText(), found, a[2].AsText())
+	return re.replaceMatches(ctx, a[0].AsText(), found, a[2].AsText())
 }
 
-func replaceMatches(ctx *Context, s string, found [][]int, replacement string) (types.Value, error) {
+func (x *expression) replaceMatches(ctx *Context, s string, found [][]int, replacement string) (types.Value, error) {
+	if strings.Contains(replacement, `\`) {
+		if err := x.placeGroups(ctx, s, found...); err != nil {
+			return types.Null, err
+		}
+	}
 	var b strings.Builder
 	last := 0
 	for _, at := range found {
@@ -423,7 +428,8 @@ func regexpMatch(ctx *Context, a []types.Value) (types.Value, error) {
 	if at == nil || err != nil {
 		return types.Null, err
 	}
-	return groups(a[0].AsText(), at), nil
+	err = re.placeGroups(ctx, a[0].AsText(), at)
+	return groups(a[0].AsText(), at), err
 }
 
 // regexpPieces splits s at the matches; an empty match at either end of s splits nothing.
@@ -475,6 +481,9 @@ func regexpSubstring(ctx *Context, s, pattern string) (types.Value, error) {
 		return types.Null, err
 	}
 	at, err := re.findIn(ctx, s)
+	if err == nil {
+		err = re.placeGroups(ctx, s, at)
+	}
 	switch {
 	case err != nil, at == nil, len(at) > 2 && at[2] < 0:
 		return types.Null, err

@@ -3,7 +3,6 @@ package builtin
 import (
 	"regexp"
 	"regexp/syntax"
-	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -13,10 +12,11 @@ import (
 type expression struct {
 	survey
 	re      *regexp.Regexp
-	least   int   // how many characters it matches at least
-	mixed   bool  // Go, which matches as Perl does, may find another match
-	cost    int   // of searching one character
-	groups  []int // which group of the pattern each of re is, where they are not in order
+	least   int  // how many characters it matches at least
+	mixed   bool // Go, which matches as Perl does, may find another match
+	cost    int  // of searching one character
+	pieces  func() *piece
+	divider func() (*divider, error) // see findDivider
 	program func() *program
 	loose   func() *regexp.Regexp // matches wherever this one does
 }
@@ -29,16 +29,11 @@ func newExpression(pattern string, looks ...look) (*expression, error) {
 		return nil, err
 	}
 	x := &expression{survey: survey{lazy: prefersLess(tree)}}
-	whole, choices := greedy, 0
+	x.least = x.take(tree).least
+	x.pieces, x.divider = sync.OnceValue(func() *piece { return parsePieces(pattern) }), sync.OnceValues(x.findDivider)
+	whole := greedy
 	if x.lazy {
-		whole, choices = greedOf(pattern)
-	}
-	x.mixed = choices > 1
-	if x.least = x.take(tree).least; x.changed {
-		pattern = tree.String()
-		if groups := groupsOf(tree, []int{0}); !slices.IsSorted(groups) {
-			x.groups = groups
-		}
+		whole, x.mixed = x.pieces().greed, !x.pieces().steady
 	}
 	if x.re, err = regexp.Compile(pattern); err != nil {
 		return nil, err
@@ -72,24 +67,13 @@ func (x *expression) matches(s string) bool {
 	return x.re.MatchString(s)
 }
 
-// find gives the place of the first match and those of its groups, nil if there is none.
+// find gives the place of the first match and those of its groups, nil if there is none. Like all searches, it
+// leaves it to placeGroups to make the groups those of PostgreSQL.
 func (x *expression) find(s string) []int {
 	if x.byProgram(s) {
 		return x.program().search(s).find(0, false)
 	}
-	return x.inOrder(x.re.FindStringSubmatchIndex(s))
-}
-
-// inOrder puts the places of groups where the pattern has them.
-func (x *expression) inOrder(at []int) []int {
-	if x.groups == nil || at == nil {
-		return at
-	}
-	out := make([]int, len(at))
-	for i, group := range x.groups {
-		copy(out[2*group:], at[2*i:2*i+2])
-	}
-	return out
+	return x.re.FindStringSubmatchIndex(s)
 }
 
 // findAll gives the places of the first matches and their groups, of all for a limit of -1.
@@ -100,9 +84,6 @@ func (x *expression) findAll(s string, limit int) [][]int {
 		return x.program().search(s).findAll(0, limit)
 	}
 	found := x.re.FindAllStringSubmatchIndex(s, limit)
-	for i, at := range found {
-		found[i] = x.inOrder(at)
-	}
 	if limit >= 0 || x.least > 0 {
 		return found
 	}

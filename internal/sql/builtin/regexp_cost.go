@@ -73,7 +73,7 @@ func (x *expression) findIn(ctx *Context, s string) (at []int, err error) {
 	case x.byProgram(s):
 		at = x.program().searchIn(ctx, s).find(0, false)
 	default:
-		at = x.inOrder(x.re.FindReaderSubmatchIndex(watch(ctx, s)))
+		at = x.re.FindReaderSubmatchIndex(watch(ctx, s))
 	}
 	return at, ctx.check()
 }

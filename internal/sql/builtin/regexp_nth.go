@@ -9,6 +9,7 @@ import (
 
 // nthMatch is what the functions that look for the n-th match have in common.
 type nthMatch struct {
+	re    *expression
 	found [][]int // the matches from start on
 	text  string
 	start int // byte where the search begins
@@ -31,7 +32,7 @@ func nthArgs(ctx *Context, a []types.Value, start, nth int64, flags, function st
 	if err != nil {
 		return nil, err
 	}
-	m := &nthMatch{text: a[0].AsText(), nth: nth}
+	m := &nthMatch{re: re, text: a[0].AsText(), nth: nth}
 	for ; start > 1; start-- {
 		if m.start >= len(m.text) {
 			m.start = len(m.text) + 1 // behind the end nothing matches
@@ -51,16 +52,22 @@ func wrongParameter(name string, value int64) error {
 }
 
 // part finds the n-th match, or a subexpression of it; false if there is none.
-func (m *nthMatch) part(sub int64) (from, to int, ok bool) {
+func (m *nthMatch) part(ctx *Context, sub int64) (from, to int, ok bool, err error) {
 	all := m.found
 	if m.nth > int64(len(all)) {
-		return 0, 0, false
+		return 0, 0, false, nil
 	}
 	at := all[m.nth-1]
-	if sub < 0 || 2*sub+1 >= int64(len(at)) || at[2*sub] < 0 {
-		return 0, 0, false
+	if sub > 0 {
+		err = m.re.placeGroups(ctx, m.text, at)
 	}
-	return at[2*sub], at[2*sub+1], true
+	if sub == 1 && len(at) == 2 { // a pattern without groups counts as one
+		sub = 0
+	}
+	if err != nil || 2*sub+1 >= int64(len(at)) || at[2*sub] < 0 {
+		return 0, 0, false, err
+	}
+	return at[2*sub], at[2*sub+1], true, nil
 }
 
 // intAt and textAt give optional arguments.
@@ -90,9 +97,9 @@ func regexpInstr(ctx *Context, a []types.Value) (types.Value, error) {
 	case sub < 0:
 		return types.Null, wrongParameter("subexpr", sub)
 	}
-	from, to, ok := m.part(sub)
+	from, to, ok, err := m.part(ctx, sub)
 	if !ok {
-		return types.Int(0), nil
+		return types.Int(0), err
 	}
 	if end == 1 {
 		from = to
@@ -109,9 +116,9 @@ func regexpSubstrNth(ctx *Context, a []types.Value) (types.Value, error) {
 	case sub < 0:
 		return types.Null, wrongParameter("subexpr", sub)
 	}
-	from, to, ok := m.part(sub)
+	from, to, ok, err := m.part(ctx, sub)
 	if !ok {
-		return types.Null, nil
+		return types.Null, err
 	}
 	return types.Text(m.text[from:to]), nil
 }
@@ -132,5 +139,5 @@ func regexpReplaceNth(ctx *Context, a []types.Value) (types.Value, error) {
 		n := int64(len(m.found))
 		m.found = m.found[min(m.nth-1, n):min(m.nth, n)]
 	}
-	return replaceMatches(ctx, m.text, m.found, a[2].AsText())
+	return m.re.replaceMatches(ctx, m.text, m.found, a[2].AsText())
 }

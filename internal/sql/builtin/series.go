@@ -167,6 +167,9 @@ func textSetFuncs() map[string]evalSetFunc {
 		}
 		s := a[0].AsText()
 		found, err := re.findAllIn(ctx, s, 0, strings.Contains(flags, "g"))
+		if err == nil {
+			err = re.placeGroups(ctx, s, found...)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,6 @@ type similarParser struct {
 	inside bool // a bracket that closes would do so: it is not the first in its class
 	caret  bool // the class has begun with ^
 	quotes int  // separators that were read
-	lazy   bool // ahead of the first separator, where as little as possible matches
 }
 
 // similarPattern translates a pattern with its escape character, "" for none. Escaped double
@@ -24,7 +23,6 @@ func similarPattern(pattern, escape string) (types.Value, error) {
 		return types.Null, errEscapeLength
 	}
 	var p similarParser
-	p.lazy = escape != "" && strings.Contains(pattern, escape+`"`)
 	p.WriteString("^(?:")
 	for i := 0; i < len(pattern); i++ {
 		if escape == "" || !strings.HasPrefix(pattern[i:], escape) {
@@ -48,12 +46,11 @@ func similarPattern(pattern, escape string) (types.Value, error) {
 
 func (p *similarParser) separate() error {
 	p.quotes++
-	p.lazy = false
 	switch p.quotes {
 	case 1:
-		p.WriteString(")(")
+		p.WriteString("){1,1}?(") // the first part is as short as possible, and the second as long
 	case 2:
-		p.WriteString(")(?:")
+		p.WriteString("){1,1}(?:")
 	default:
 		return types.Errorf("2200C", "SQL regular expression may not contain more than two escape-double-quote separators")
 	}
@@ -69,7 +66,6 @@ func (p *similarParser) take(c byte) {
 		p.depth, p.inside, p.caret = 1, false, false
 	case c == '%':
 		p.WriteString(".*")
-		p.count()
 	case c == '_':
 		p.WriteByte('.')
 	case c == '(':
@@ -79,16 +75,6 @@ func (p *similarParser) take(c byte) {
 		p.WriteByte(c)
 	default:
 		p.WriteByte(c)
-		if strings.IndexByte("*+?}", c) >= 0 {
-			p.count()
-		}
-	}
-}
-
-// count ends a quantifier.
-func (p *similarParser) count() {
-	if p.lazy {
-		p.WriteByte('?')
 	}
 }
 
