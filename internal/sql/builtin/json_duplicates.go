@@ -7,27 +7,22 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// unambiguous has #> or #>> refuse a path that only an earlier one of duplicate keys continues. PostgreSQL follows that
-// one, but stored index entries have the NULL of the last. Indexes, which have no settings, therefore keep getting it.
-func unambiguous(atPath evalFunc) evalFunc {
+// throughDuplicates has #> or #>> of json follow an earlier one of duplicate keys, if the later ones do not continue the path.
+func throughDuplicates(atPath evalFunc, show func(document) types.Value) evalFunc {
 	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		found, err := atPath(ctx, a)
-		if err != nil || !found.IsNull() || a[0].Kind() == types.KindJSONB || ctx == nil || ctx.Settings == nil {
-			return found, err
-		}
 		steps := a[1].AsArray().Elems
-		if !mayRepeatStep(a[0].AsText(), steps) {
-			return found, nil
+		if err != nil || !found.IsNull() || a[0].Kind() == types.KindJSONB || !mayRepeatStep(a[0].AsText(), steps) {
+			return found, err
 		}
 		d, err := openJSON(a[0])
 		if err != nil {
 			return types.Null, err
 		}
-		if _, ok := d.path(steps); ok || !d.hasAnyPath(steps) {
-			return found, nil
+		if last, ok := d.lastAtPath(steps); ok {
+			return show(last), nil
 		}
-		return types.Null, types.Errorf("0A000", "a path through an earlier one of duplicate JSON keys is not supported").
-			WithHint("Cast the value to jsonb, which keeps the last of them, or use json_each.")
+		return types.Null, nil
 	}
 }
 
@@ -38,19 +33,25 @@ func mayRepeatStep(text string, steps []types.Value) bool {
 	})
 }
 
-// hasAnyPath reports whether the steps lead to a value through any of duplicate keys.
-func (d document) hasAnyPath(steps []types.Value) bool {
+// lastAtPath returns the last value to which the steps lead through any of duplicate keys.
+func (d document) lastAtPath(steps []types.Value) (document, bool) {
 	if len(steps) == 0 {
-		return true
+		return d, true
 	}
 	if d.Kind != types.JSONObject || steps[0].IsNull() {
 		next, ok := d.path(steps[:1])
-		return ok && next.hasAnyPath(steps[1:])
+		if !ok {
+			return document{}, false
+		}
+		return next.lastAtPath(steps[1:])
 	}
-	for i, key := range d.Keys {
-		if key == steps[0].AsText() && d.with(d.Elems[i]).hasAnyPath(steps[1:]) {
-			return true
+	for i, key := range slices.Backward(d.Keys) {
+		if key != steps[0].AsText() {
+			continue
+		}
+		if found, ok := d.with(d.Elems[i]).lastAtPath(steps[1:]); ok {
+			return found, true
 		}
 	}
-	return false
+	return document{}, false
 }

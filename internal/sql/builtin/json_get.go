@@ -115,8 +115,8 @@ func jsonFuncs() map[string]evalFunc {
 	for _, kind := range []string{"json", "jsonb"} {
 		m[kind+"_object_field"], m[kind+"_object_field_text"] = jsonMember(rawJSON.value), jsonMember(rawJSON.asText)
 		m[kind+"_array_element"], m[kind+"_array_element_text"] = element(document.value), element(document.text)
-		m[kind+"_extract_path"] = unambiguous(jsonAtPath(rawJSON.value, document.value))
-		m[kind+"_extract_path_text"] = unambiguous(jsonAtPath(rawJSON.asText, document.text))
+		m[kind+"_extract_path"] = throughDuplicates(jsonAtPath(rawJSON.value, document.value), document.value)
+		m[kind+"_extract_path_text"] = throughDuplicates(jsonAtPath(rawJSON.asText, document.text), document.text)
 		m[kind+"_typeof"] = func(_ *Context, a []types.Value) (types.Value, error) {
 			d, err := openJSON(a[0])
 			return types.Text(d.Kind.String()), err

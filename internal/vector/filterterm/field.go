@@ -100,7 +100,7 @@ func (f Field) AppendKeys(dst []Key, column types.Value) []Key {
 	case column.IsNull():
 	case f.json:
 		document, err := types.ParseJSON(column.AsText())
-		if err != nil {
+		if err != nil || f.passesDuplicates(column) {
 			return append(dst, Unknown)
 		}
 		keys = f.appendFound(keys, document, f.steps())
@@ -120,6 +120,27 @@ func (f Field) AppendKeys(dst []Key, column types.Value) []Key {
 		return append(dst, Unknown)
 	}
 	return append(dst, keys...)
+}
+
+// passesDuplicates reports whether a step before the last meets duplicate keys in a json, any of which #> may follow.
+func (f Field) passesDuplicates(column types.Value) bool {
+	if column.Kind() == types.KindJSONB || strings.Count(f.path, "\x00") < 2 {
+		return false
+	}
+	document, err := types.ParseJSONText(column.AsText())
+	steps := f.steps()
+	return err != nil || hasDuplicates(document, steps[:len(steps)-1])
+}
+
+func hasDuplicates(j types.JSON, path []string) bool {
+	if len(path) == 0 {
+		return false
+	}
+	if j.Kind == types.JSONArray {
+		return slices.ContainsFunc(j.Elems, func(element types.JSON) bool { return hasDuplicates(element, path) })
+	}
+	i := slices.Index(j.Keys, path[0])
+	return i >= 0 && (slices.Contains(j.Keys[i+1:], path[0]) || hasDuplicates(j.Elems[i], path[1:]))
 }
 
 // appendFound appends the keys of the values at a path of a document. An object at its end stands for its keys, which

@@ -256,3 +256,11 @@ func TestTermsAdmitMatches(t *testing.T) {
 		t.Errorf("only %d terms were tested on a matching row", admitted)
 	}
 }
+
+func TestDuplicateKeys(t *testing.T) {
+	field := Field{json: true}.below("a").below("b")
+	term := Term{Field: field, Keys: []Key{field.textKey("1")}}
+	if !term.Admits(types.Text(`{"a": {"b": 1}, "a": {"c": 2}}`)) {
+		t.Error("a path through an earlier duplicate key is not admitted")
+	}
+}

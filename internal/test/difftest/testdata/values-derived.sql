@@ -23,8 +23,8 @@ CREATE INDEX ON doc ((j #>> '{a,b}'));
 INSERT INTO doc VALUES (1, '{"a": {"b": 1}, "a": {"c": 2}}'), (2, '{"a": {"b": 1}, "a": {"b": null}}');
 SELECT j #> '{a,c}', j #> '{a,d}', j #> '{a}', j::jsonb #> '{a,b}' FROM doc;
 SELECT j #>> '{a,b}' FROM doc WHERE id = 2;
---@ differs: stored indexes follow only the last of duplicate keys
 SELECT j #> '{a,b}' FROM doc WHERE id = 1;
+SELECT id FROM doc WHERE j #>> '{a,b}' = '1';
 DELETE FROM doc;
 
 -- Domains of expressions.
