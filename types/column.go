@@ -126,15 +126,6 @@ func (c *Column) Append(from *Column, sel []int32, n int) (size int64) {
 	return size
 }
 
-// held is the text or bytes that a value points at.
-func (v Value) held() []byte {
-	switch v.kind {
-	case KindText, KindCIText, KindBytes, KindJSONB:
-		return v.AsBytes()
-	}
-	return nil
-}
-
 // Take makes the column the rows of another one, in this order; a row may come again.
 func (c *Column) Take(from *Column, rows []int32) {
 	c.Reset(from.Kind, len(rows))

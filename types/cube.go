@@ -2,22 +2,65 @@ package types
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
 // CubeDimensionsMax is the most dimensions that a cube has.
 const CubeDimensionsMax = 100
 
+// Flags of a dimension in the spelling of a cube. One more byte follows them if the length would be even, which
+// that of the bounds alone always is.
+const (
+	cubeHighFirst = 1 << iota
+	cubeFirstNegativeZero
+	cubeSecondNegativeZero
+)
+
 // Cube returns the cube with two opposite corners, which have the same number of dimensions. The
-// value holds the lower and then the upper bounds, so that equal cubes have equal bytes.
+// value holds the lower and then the upper bounds, so that equal cubes have equal bytes. Its spelling has the corners.
 func Cube(a, b []float64) Value {
-	out := make([]byte, 16*len(a))
+	out := make([]byte, 17*len(a)|1)
+	flags := out[16*len(a):]
 	for i := range a {
 		x, y := orderedFloat(a[i]), orderedFloat(b[i])
 		binary.BigEndian.PutUint64(out[8*i:], min(x, y))
 		binary.BigEndian.PutUint64(out[8*(len(a)+i):], max(x, y))
+		for bit, set := range [...]bool{x > y, a[i] == 0 && math.Signbit(a[i]), b[i] == 0 && math.Signbit(b[i])} {
+			if set {
+				flags[i] |= 1 << bit
+			}
+		}
 	}
-	return Bytes(out)
+	if slices.Max(flags) == 0 {
+		return Bytes(out[:16*len(a)])
+	}
+	return spelled(out, len(flags))
+}
+
+func cubeSpellingLength(stored []byte) int {
+	if len(stored)%2 == 0 {
+		return 0
+	}
+	return len(stored) - len(stored)/17*16
+}
+
+// AsCorners returns a copy of the corners that a cube was made of.
+func (v Value) AsCorners() (first, second []float64) {
+	first, second = v.AsCube()
+	spelling := v.spelling()
+	for i, flags := range spelling[:min(len(spelling), len(first))] {
+		if flags&cubeHighFirst != 0 {
+			first[i], second[i] = second[i], first[i]
+		}
+		if flags&cubeFirstNegativeZero != 0 {
+			first[i] = math.Copysign(0, -1)
+		}
+		if flags&cubeSecondNegativeZero != 0 {
+			second[i] = math.Copysign(0, -1)
+		}
+	}
+	return first, second
 }
 
 // AsCube returns a copy of the lower left and the upper right corner of a cube.
@@ -74,11 +117,11 @@ func (cubeCodec) parseText(_ OID, text string, _ *Settings) (Value, error) {
 
 // cubeCorners returns one corner of a cube that is a point, else two.
 func cubeCorners(v Value) [][]float64 {
-	low, high := v.AsCube()
+	first, second := v.AsCorners()
 	if s := v.AsText(); s[:len(s)/2] == s[len(s)/2:] {
-		return [][]float64{low}
+		return [][]float64{first}
 	}
-	return [][]float64{low, high}
+	return [][]float64{first, second}
 }
 
 func (cubeCodec) appendText(dst []byte, _ OID, v Value, set *Settings) []byte {

@@ -9,7 +9,7 @@ func Footprint(v Value) int64 {
 	case KindText, KindCIText, KindJSONB:
 		return int64(len(v.AsText()))
 	case KindBytes:
-		return int64(len(v.AsBytes()))
+		return int64(len(v.held()))
 	case KindVector:
 		return int64(4 * len(v.AsVector()))
 	case KindSparse:

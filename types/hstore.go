@@ -24,7 +24,7 @@ func NewHstore(pairs []HstorePair) Value {
 		if p.Value.IsNull() {
 			b = binary.BigEndian.AppendUint32(b, math.MaxUint32)
 		} else {
-			b = append(binary.BigEndian.AppendUint32(b, uint32(p.Value.n)), p.Value.AsText()...)
+			b = append(binary.BigEndian.AppendUint32(b, uint32(len(p.Value.AsText()))), p.Value.AsText()...)
 		}
 	}
 	return Bytes(b)

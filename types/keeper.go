@@ -19,7 +19,7 @@ const (
 func (k *Keeper) Keep(v Value) Value {
 	switch v.kind {
 	case KindText, KindCIText, KindBytes, KindJSONB:
-		v.p = unsafe.Pointer(unsafe.SliceData(k.copy(v.AsBytes())))
+		v.p = unsafe.Pointer(unsafe.SliceData(k.copy(v.held())))
 	case KindArray:
 		a := v.AsArray()
 		if slices.ContainsFunc(a.Elems, Value.points) {

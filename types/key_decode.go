@@ -16,7 +16,7 @@ func KeyIsExact(t Type) bool {
 		return false
 	}
 	elem := ElemOf(t.OID)
-	return !IsComposite(t.OID) && (elem == 0 || KeyIsExact(T(elem)))
+	return !IsComposite(t.OID) && !StoresSpelling(t) && (elem == 0 || KeyIsExact(Type{elem, t.Mod}))
 }
 
 // DecodeKey reads one part that AppendKey wrote with the same desc for a column of
@@ -161,6 +161,9 @@ func (k *keyReader) value(t Type) Value {
 	case ByteaOID, UUIDOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, TSVectorOID, TSQueryOID, HstoreOID:
 		k.mark(keyBytes)
 		return Bytes([]byte(k.string()))
+	case BPCharOID:
+		k.mark(keyText)
+		return character(k.string(), t.Mod)
 	case CITextOID:
 		k.mark(keyText)
 		return CIText(k.string())

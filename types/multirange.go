@@ -1,6 +1,7 @@
 package types
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -35,18 +36,22 @@ func MultirangeOf(oid OID) OID {
 // Multirange returns the union of ranges of a built-in type, which are in their normal form. It reorders them.
 func Multirange(rangeType OID, ranges []Range) Value {
 	ranges = slices.DeleteFunc(ranges, func(r Range) bool { return r.Empty })
-	slices.SortFunc(ranges, func(a, b Range) int { return a.Lower.Compare(b.Lower) })
+	slices.SortStableFunc(ranges, func(a, b Range) int { return cmp.Or(a.Lower.Compare(b.Lower), a.Upper.Compare(b.Upper)) })
 	out := []byte{multirangeMark | rangeMark(rangeType)}
+	joined := ranges[:0]
 	for len(ranges) > 0 {
 		r := ranges[0]
 		for ranges = ranges[1:]; len(ranges) > 0 && r.Upper.reaches(ranges[0].Lower); ranges = ranges[1:] {
-			if ranges[0].Upper.Compare(r.Upper) > 0 {
+			if ranges[0].Lower.Compare(r.Lower) == 0 { // of equal bounds, the later one gives the scale
+				r.Lower = ranges[0].Lower
+			}
+			if ranges[0].Upper.Compare(r.Upper) >= 0 {
 				r.Upper = ranges[0].Upper
 			}
 		}
-		out = r.appendBounds(out)
+		out, joined = r.appendBounds(out), append(joined, r)
 	}
-	return Bytes(out)
+	return withScales(out, joined...)
 }
 
 // reaches reports whether no value lies between an upper bound and a lower one.
@@ -59,8 +64,10 @@ func (b Bound) reaches(lower Bound) bool {
 func (v Value) AsRanges() (rangeType OID, ranges []Range) {
 	k := &keyReader{b: v.AsBytes()}
 	rangeType = markedRange(k.byte() &^ multirangeMark)
-	for elem := RangeElem(rangeType); len(k.b) > 0 && !k.fail; {
-		ranges = append(ranges, Range{OID: rangeType, Lower: k.bound(elem, false), Upper: k.bound(elem, true)})
+	for elem, scales := RangeElem(rangeType), v.spelling(); len(k.b) > 0 && !k.fail; {
+		r := Range{OID: rangeType, Lower: k.bound(elem, false), Upper: k.bound(elem, true)}
+		scales = r.rescale(scales)
+		ranges = append(ranges, r)
 	}
 	return rangeType, ranges
 }

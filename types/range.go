@@ -147,7 +147,7 @@ func (r Range) pack() Value {
 	if r.Empty {
 		return Bytes(out)
 	}
-	return Bytes(r.appendBounds(out))
+	return withScales(r.appendBounds(out), r)
 }
 
 func (r Range) appendBounds(out []byte) []byte {
@@ -170,6 +170,7 @@ func (v Value) AsRange() Range {
 	r := Range{OID: markedRange(k.byte())}
 	if r.Empty = len(k.b) == 0; !r.Empty {
 		r.Lower, r.Upper = k.bound(RangeElem(r.OID), false), k.bound(RangeElem(r.OID), true)
+		r.rescale(v.spelling())
 	}
 	return r
 }

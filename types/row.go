@@ -126,8 +126,11 @@ func appendStored(dst []byte, t Type, v Value) []byte {
 	}
 	switch v.kind {
 	case KindText, KindCIText, KindBytes, KindJSONB:
-		dst = binary.AppendUvarint(dst, uint64(v.n))
-		return append(dst, v.AsBytes()...)
+		held := v.held()
+		if t.OID == BPCharOID && t.Mod < 4 {
+			return appendCharacter(binary.AppendUvarint(dst, uint64(len(held)+v.spellingLength())), v, t.Mod)
+		}
+		return append(binary.AppendUvarint(dst, uint64(len(held))), held...)
 	case KindVector:
 		if t.OID == HalfvecOID {
 			dst = binary.AppendUvarint(dst, uint64(2*v.n))
@@ -159,7 +162,7 @@ func appendStoredNested(dst []byte, t Type, v Value) []byte {
 		}
 		elem := make([]Type, len(a.Elems))
 		for i := range elem {
-			elem[i] = T(a.Elem)
+			elem[i] = Type{a.Elem, t.Mod}
 		}
 		body = AppendRow(body, elem, a.Elems)
 	case KindRecord:
@@ -285,6 +288,8 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return v
 	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, TSVectorOID, TSQueryOID, HstoreOID:
 		return Bytes(b)
+	case BPCharOID:
+		return character(Bytes(b).AsText(), t.Mod)
 	case CITextOID:
 		return CIText(Bytes(b).AsText())
 	case JSONBOID:
@@ -314,22 +319,22 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return r.record(b)
 	}
 	if codecOf(t.OID) != nil {
-		return Bytes(b)
+		return packedValue(t.OID, b)
 	}
 	if IsComposite(t.OID) {
 		return r.composite(CompositeOf(t.OID), b)
 	}
 	if elem := ElemOf(t.OID); elem != 0 {
-		return r.array(elem, b)
+		return r.array(Type{elem, t.Mod}, b)
 	}
 	v := Bytes(b)
 	v.kind = KindText
 	return v
 }
 
-func (r *storedReader) array(elem OID, b []byte) Value {
+func (r *storedReader) array(elem Type, b []byte) Value {
 	inner := storedReader{b: b}
-	a := &Array{Elem: elem}
+	a := &Array{Elem: elem.OID}
 	size := uint64(1)
 	for range min(inner.uvarint(), maxArrayDims) {
 		n := inner.uvarint()
@@ -350,7 +355,7 @@ func (r *storedReader) array(elem OID, b []byte) Value {
 	if size > 0 {
 		a.Elems = make([]Value, size)
 	}
-	stored, err := DecodeRow(a.Elems, inner.b, slices.Repeat([]Type{T(elem)}, int(size)), nil)
+	stored, err := DecodeRow(a.Elems, inner.b, slices.Repeat([]Type{elem}, int(size)), nil)
 	if err != nil || uint64(stored) != size {
 		r.fail = true
 		return Null

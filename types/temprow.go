@@ -33,7 +33,7 @@ func (c *TempRows) append(dst []byte, v Value) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(v.n))
 	case KindText, KindCIText, KindBytes, KindJSONB:
 		dst = binary.AppendUvarint(dst, uint64(v.n))
-		dst = append(dst, v.AsBytes()...)
+		dst = append(dst, v.held()...)
 	case KindNumeric:
 		body := appendNumericBinary(nil, v.AsNumeric())
 		dst = binary.AppendUvarint(dst, uint64(len(body)))
@@ -159,9 +159,14 @@ func (r *tempReader) any() Value {
 			return Value{kind: kind, n: int64(binary.LittleEndian.Uint64(b))}
 		}
 	case KindText, KindCIText, KindBytes, KindJSONB:
-		v := Bytes(r.take(r.uvarint()))
-		v.kind = kind
-		return v
+		n := r.uvarint()
+		size := uint64(uint32(n))
+		if kind == KindBytes {
+			size += n >> spellingShift
+		}
+		if v := Bytes(r.take(size)); !r.fail {
+			return Value{kind: kind, n: int64(n), p: v.p}
+		}
 	case KindNumeric:
 		v, err := parseNumericBinary(r.take(r.uvarint()))
 		r.fail = r.fail || err != nil

@@ -26,8 +26,8 @@ func AppendText(dst []byte, t Type, v Value, s *Settings) []byte {
 	case KindNumeric:
 		return AppendNumeric(dst, v.AsNumeric())
 	case KindText:
-		if t.OID == BPCharOID && t.Mod >= 4 {
-			return padBlanks(dst, v.AsText(), int(t.Mod-4))
+		if t.OID == BPCharOID {
+			return appendCharacter(dst, v, t.Mod)
 		}
 		return append(dst, v.AsText()...)
 	case KindBytes:

@@ -188,9 +188,11 @@ func coerceVarchar(v Value, t Type, explicit bool) (Value, error) {
 	return Text(head), nil
 }
 
-// coerceBPChar keeps character(n) without its trailing blanks, which are not
-// significant; AppendText pads them back by the modifier.
+// coerceBPChar fits a string to character(n). Its trailing blanks, which are not significant, become its spelling.
 func coerceBPChar(v Value, t Type, explicit bool) (Value, error) {
+	if t.Mod < 4 && v.spellingLength() > 0 {
+		return v, nil
+	}
 	s := v.AsText()
 	if t.Mod >= 4 {
 		head, tail := cutRunes(s, int(t.Mod-4))
@@ -199,7 +201,7 @@ func coerceBPChar(v Value, t Type, explicit bool) (Value, error) {
 		}
 		s = head
 	}
-	return Text(strings.TrimRight(s, " ")), nil
+	return character(s, t.Mod), nil
 }
 
 func coerceBit(v Value, t Type, explicit bool) (Value, error) {

@@ -36,7 +36,7 @@ const (
 // its SQL type beyond its Kind: expressions and columns carry the Type.
 type Value struct {
 	kind Kind
-	n    int64          // the number itself, or the length of what p points at
+	n    int64          // the number itself, or the length of what p points at; see also spellingShift
 	p    unsafe.Pointer // immutable once set
 }
 
@@ -239,10 +239,10 @@ func (v Value) AsFloat() float64 { return math.Float64frombits(uint64(v.n)) }
 func (v Value) AsNumeric() *apd.Decimal { return (*apd.Decimal)(v.p) }
 
 // AsText gives the string of a KindText or KindJSONB value.
-func (v Value) AsText() string { return unsafe.String((*byte)(v.p), int(v.n)) }
+func (v Value) AsText() string { return unsafe.String((*byte)(v.p), int(uint32(v.n))) }
 
 // AsBytes gives the bytes of a KindBytes (or KindText, KindJSONB) value; read only.
-func (v Value) AsBytes() []byte { return unsafe.Slice((*byte)(v.p), int(v.n)) }
+func (v Value) AsBytes() []byte { return unsafe.Slice((*byte)(v.p), int(uint32(v.n))) }
 
 // AsTimeTZ gives the local time of day in microseconds and the zone in seconds west
 // of Greenwich of a value that TimeTZ made.

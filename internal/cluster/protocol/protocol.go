@@ -26,6 +26,9 @@ const (
 	// FixedRounding adds the field fixedRounding of an index.
 	FixedRounding Version = 21
 
+	// Spellings stores the blanks of a bpchar without a length, the scales of a range's bounds and the order of a cube's corners.
+	Spellings Version = 21
+
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 

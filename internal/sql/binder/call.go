@@ -444,6 +444,11 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array ir.Expr
 	} else if own != nil {
 		return k.arrayOperator(name, "", all, own[0], own[1])
 	}
+	if keys, err := (collator{k}).orderKeys(name, left, array, true); err != nil {
+		return nil, err
+	} else if keys != nil {
+		return k.arrayOperator(name, "", all, keys[0], keys[1])
+	}
 	if !types.IsRow(elem) {
 		if keys, err := (collator{k}).operands(name, left, array); err != nil {
 			return nil, err

@@ -1,7 +1,6 @@
 package binder
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -300,8 +299,7 @@ func (k *block) cast(e *sql.Cast) (ir.Expr, error) {
 }
 
 // commonType chooses the type of UNION, CASE, VALUES and the like (PostgreSQL:
-// select_common_type). An untyped value is as long as it is, whatever the others may be; only
-// character(n) keeps its n, by which its values are filled with blanks (see roomFor).
+// select_common_type). An untyped value is as long as it is, whatever the others may be.
 func commonType(list []types.Type, context string) (types.Type, error) {
 	best := types.Type{OID: types.UnknownOID, Mod: -1}
 	sameMod, untyped := true, false
@@ -335,26 +333,10 @@ func commonType(list []types.Type, context string) (types.Type, error) {
 	if best.OID == types.UnknownOID {
 		best.OID = types.TextOID
 	}
-	if !sameMod || untyped && best.OID != types.BPCharOID {
+	if !sameMod || untyped {
 		best.Mod = -1
 	}
 	return best, nil
-}
-
-// roomFor gives the common type character(n) up where a literal among the values is longer.
-func roomFor(typ types.Type, values []ir.Expr) types.Type {
-	long := func(x ir.Expr) bool {
-		c, ok := x.(*ir.Const)
-		if !ok || c.Typ.OID != types.UnknownOID || c.Value.IsNull() {
-			return false
-		}
-		_, err := types.Coerce(c.Value, typ, false)
-		return err != nil
-	}
-	if typ.OID == types.BPCharOID && slices.ContainsFunc(values, long) {
-		typ.Mod = -1
-	}
-	return typ
 }
 
 // Distinguishable tells whether DISTINCT can tell values of a type apart.

@@ -49,14 +49,14 @@ const (
 // compared returns what stands for a value of some collation in a comparison: the value itself, if its
 // bytes compare as it does. The fields of a row have their own collations.
 func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
-	if !c.b.collations.linguistic {
+	if c.b.collations.heed(x.Type()); !c.b.collations.linguistic {
 		return x, nil
 	}
 	if types.IsRow(x.Type().OID) {
 		return c.comparedRow(x, u)
 	}
-	if x.Type().OID == types.JSONBOID && u == ordering {
-		return c.jsonKey(x)
+	if !isCollatable(x.Type()) && u == ordering {
+		return c.orderKey(x)
 	}
 	if !isCollatable(x.Type()) {
 		return x, nil
@@ -66,15 +66,6 @@ func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
 		return x, err
 	}
 	return c.comparedKey(x, order)
-}
-
-// jsonKey returns the sort key of a jsonb, whose strings have the database's order. A fragment has its keys already.
-func (c collator) jsonKey(x ir.Expr) (ir.Expr, error) {
-	order := c.named("").order
-	if order.Bytewise() || isSortKey(x) || c.b.env.Checked && !c.b.env.Kept {
-		return x, nil
-	}
-	return c.callNamed(builtin.SortKey, x, &ir.Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})
 }
 
 // mayCompareStrings reports whether two values are jsonb, and neither is a constant without strings.
@@ -121,8 +112,8 @@ func (c collator) operands(op string, l, r ir.Expr) ([]ir.Expr, error) {
 	if !c.b.collations.linguistic || isSortKey(l) && isSortKey(r) {
 		return nil, nil
 	}
-	if !types.IsRow(l.Type().OID) && !(isCollatable(l.Type()) && isCollatable(r.Type())) && !mayCompareStrings(l, r) {
-		return nil, nil
+	if !types.IsRow(l.Type().OID) && !(isCollatable(l.Type()) && isCollatable(r.Type())) {
+		return c.orderKeys(op, l, r, false)
 	}
 	u, d := equality, c.of(l, r)
 	switch op {
@@ -151,7 +142,10 @@ func (c collator) operands(op string, l, r ir.Expr) ([]ir.Expr, error) {
 
 // extreme prepares the arguments of an operation that returns one of them by their order. It replaces
 // them by keys that hold them, and returns what takes such a key back; nil if bytes will do.
-func (c collator) extreme(args []ir.Expr) (restore func(key ir.Expr, t types.Type) (ir.Expr, error), err error) {
+func (c collator) extreme(args []ir.Expr, least bool) (restore func(key ir.Expr, t types.Type) (ir.Expr, error), err error) {
+	if !isCollatable(args[0].Type()) {
+		return c.held(args, least)
+	}
 	order, err := c.orderOf(args...)
 	if err != nil || order.Bytewise() {
 		return nil, err
@@ -176,7 +170,7 @@ func (c collator) extreme(args []ir.Expr) (restore func(key ir.Expr, t types.Typ
 }
 
 func (c collator) minMax(e *ir.MinMax) (ir.Expr, error) {
-	restore, err := c.extreme(e.Args)
+	restore, err := c.extreme(e.Args, e.Least)
 	if restore == nil {
 		return e, err
 	}
@@ -198,7 +192,7 @@ func (c collator) aggregated(a ir.AggCall, place func(ir.AggCall) ir.Expr) (ir.E
 		name = ""
 	}
 	if name == "min" || name == "max" || name == "mode" || name == "percentile_disc" {
-		restore, err := c.extreme(a.Args[last:])
+		restore, err := c.extreme(a.Args[last:], false)
 		if err != nil {
 			return nil, err
 		}
@@ -209,7 +203,7 @@ func (c collator) aggregated(a ir.AggCall, place func(ir.AggCall) ir.Expr) (ir.E
 	for i := range a.OrderBy {
 		if a.Agg.Hypothetical {
 			var pair []ir.Expr
-			if pair, err = c.operands("<", a.Args[i], a.Args[a.Direct+i]); pair != nil {
+			if pair, err = c.sortedPair(a.Args[i], a.Args[a.Direct+i]); pair != nil {
 				a.Args[i], a.Args[a.Direct+i], a.OrderBy[i].Expr = pair[0], pair[1], pair[1]
 			}
 		} else if !a.Agg.Ordered {
@@ -236,6 +230,21 @@ func (c collator) aggregated(a ir.AggCall, place func(ir.AggCall) ir.Expr) (ir.E
 		}
 	}
 	return c.inherit(place(a), written...), nil
+}
+
+// sortedPair returns the keys by which two values are sorted among others, or nil.
+func (c collator) sortedPair(l, r ir.Expr) (_ []ir.Expr, err error) {
+	if isCollatable(l.Type()) || types.IsRow(l.Type().OID) {
+		return c.operands("<", l, r)
+	}
+	o, pair := c.ordering(l, r), []ir.Expr{l, r}
+	if o == nil {
+		return nil, nil
+	}
+	for i := 0; i < len(pair) && err == nil; i++ {
+		pair[i], err = c.callNamed(builtin.OrderKey, pair[i], o)
+	}
+	return pair, err
 }
 
 // ofKeys places an aggregate whose last argument has become a key, and restores its result.
@@ -277,7 +286,7 @@ func (c collator) column(p **ir.Project, i int, u use) (*ir.Column, error) {
 		return c.column(p, i, u)
 	}
 	id := ir.Key(key)
-	at := slices.IndexFunc((*p).Exprs, func(e ir.Expr) bool { return isSortKey(e) && ir.Key(e) == id })
+	at := slices.IndexFunc((*p).Exprs, func(e ir.Expr) bool { return e.Type() == key.Type() && ir.Key(e) == id })
 	if at < 0 {
 		at = len((*p).Exprs)
 		(*p).Exprs, (*p).Columns = append((*p).Exprs, key), append((*p).Columns, ir.Col{Name: "sort key", Type: key.Type(), Collation: "C"})

@@ -37,7 +37,7 @@ func textUseOf(fn *builtin.Func) (_ textUse, operator string) {
 		return editsElements, ""
 	case "width_bucket":
 		return findsBucket, ""
-	case "bttextcmp", "bpcharcmp", "btnamecmp", "btnametextcmp", "bttextnamecmp", "citext_cmp", "btarraycmp", "btrecordcmp":
+	case "bttextcmp", "bpcharcmp", "btnamecmp", "btnametextcmp", "bttextnamecmp", "citext_cmp", "btarraycmp", "btrecordcmp", "jsonb_cmp":
 		return comparesThreeWays, "<"
 	case "text_larger", "bpchar_larger", "citext_larger", "array_larger":
 		return picksLarger, ""
@@ -85,12 +85,24 @@ func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, erro
 		switch {
 		case keys == nil || err != nil:
 			return nil, err
-		case types.IsRow(args[0].Type().OID) || types.IsArray(args[0].Type().OID):
+		case types.IsRow(keys[0].Type().OID) || types.IsArray(keys[0].Type().OID):
 			return c.callNamed(name, keys...)
+		case u == comparesThreeWays && keys[0].Type().OID == types.ByteaOID:
+			return c.callNamed("byteacmp", keys...)
 		case u == comparesThreeWays:
 			return c.callNamed("bttextcmp", keys...)
 		}
 		return c.operator(operator, "", keys[0], keys[1])
+	}
+	if (u == picksLarger || u == picksSmaller) && c.ordering(args...) != nil {
+		return c.picked(u, args)
+	}
+	if u == findsBucket && types.IsArray(args[1].Type().OID) {
+		if keys, err := c.orderKeys("<", args[0], args[1], true); err != nil {
+			return nil, err
+		} else if keys != nil {
+			return c.callNamed(name, keys...)
+		}
 	}
 	order, err := c.orderOf(args...)
 	if u == findsSubstring && types.CodeOf(err) == "42P22" {
@@ -133,13 +145,13 @@ func (c collator) edited(name string, args []ir.Expr, order collation.Order) (ir
 // picked binds text_larger and its like.
 func (c collator) picked(u textUse, args []ir.Expr) (ir.Expr, error) {
 	typ, kind, which := args[0].Type(), "text", "_larger"
-	if types.IsArray(typ.OID) {
+	if types.IsArray(typ.OID) && isCollatable(typ) {
 		kind = "array"
 	}
 	if u == picksSmaller {
 		which = "_smaller"
 	}
-	restore, err := c.extreme(args)
+	restore, err := c.extreme(args, u == picksSmaller)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +225,7 @@ func (c collator) passTo(r *catalog.Routine, args []ir.Expr) error {
 		_, err := c.order(d)
 		return err
 	case r.Standard != "": // its body has the collations of its creation
-	case d.strength != implicitConflict && d.name != "" && d.order != c.named("").order:
+	case d.strength != implicitConflict && d.name != "" && (d.order != c.named("").order || d.limitsCases(r.Source)):
 		r.Collation, r.OnShards = d.name, false
 	}
 	return nil

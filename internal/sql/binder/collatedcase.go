@@ -2,23 +2,29 @@ package binder
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-// foldsASCII reports whether a COLLATE clause leaves only the letters of ASCII with a case. The collation of a column
-// does not, since unique indexes on such columns hold values that are folded by Unicode.
+// foldsASCII reports whether the collation of some arguments leaves only the letters of ASCII with a case.
 func (c collator) foldsASCII(args ...ir.Expr) bool {
 	if c.b.env.Checked && !c.b.env.Kept || c.b.env.Meanings.recording() != nil { // a fragment, or a text to print
 		return false
 	}
 	d := c.of(args...)
-	return d.strength == explicitCollation && slices.Contains([]string{"C", "POSIX", "ucs_basic"}, d.name)
+	return collation.OnlyASCII(d.name) || d.strength <= defaultCollation && args[0].Type().OID == types.NameOID
 }
+
+// limitsCases reports whether the collation of a call's arguments may limit cases or classes in the source of a routine.
+func (a derivation) limitsCases(source string) bool {
+	return a.strength >= implicitCollation && collation.OnlyASCII(a.name) && foldsOrMatches.MatchString(source)
+}
+
+var foldsOrMatches = regexp.MustCompile(`(?i)\b(lower|upper|initcap|ilike|similar|substring|regexp_\w+)\b|~`)
 
 // caseCall binds lower, upper or initcap under COLLATE "C". It returns nil for any other call.
 func (c collator) caseCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
@@ -52,16 +58,15 @@ func (c collator) matchCall(call *builtin.Call, written []ir.Expr) (ir.Expr, err
 	if len(written) == 2 && !mayHaveClass(written[1]) || !c.matchesASCII(written...) {
 		return nil, nil
 	}
-	if fn.SRF || fn.Name == "substring" && len(written) > 2 {
-		return nil, types.Errorf("0A000", "%s with flags or classes is not supported under COLLATE \"C\"", fn.Name).
-			WithHint("Leave out the COLLATE clause, and write classes as ranges such as [A-Za-z].")
-	}
 	args, err := c.callArgs(call, written)
 	if err != nil {
 		return nil, err
 	}
+	if fn.SRF {
+		return c.callNamed(builtin.ASCIICase+fn.Name, args...)
+	}
 	wrappers := []string{builtin.ASCIISubject, builtin.ASCIIRegexp}
-	if fn.Name == "regexp_replace" {
+	if fn.Name == "regexp_replace" || fn.Name == "substring" && len(args) == 3 {
 		wrappers = append(wrappers, builtin.ASCIISubject)
 	}
 	if err := c.wrap(args, wrappers...); err != nil {

@@ -50,7 +50,7 @@ func (c collator) origin(x ir.Expr) []ir.Col {
 	case *ir.Row:
 		cols := rowFields(x)
 		for i := range cols {
-			cols[i].Collation = c.of(x.Fields[i]).column()
+			cols[i].Collation, cols[i].Fields = c.of(x.Fields[i]).column(), c.origin(x.Fields[i])
 		}
 		return cols
 	case *ir.Call:
@@ -133,8 +133,9 @@ func (c collator) noteFields(row ir.Expr, fields []ir.Col) {
 	c.b.collations.rows[row] = fields
 }
 
-// noteRow records the collations of the rows that a cast or a call yields.
+// noteRow records the collations of the rows that a cast or a call yields, and that a value sorts by a key.
 func (c collator) noteRow(e sql.Expr, x ir.Expr) {
+	c.b.collations.heed(x.Type())
 	if c.b.env.Catalog == nil || !holdsRows(x.Type()) {
 		return
 	}

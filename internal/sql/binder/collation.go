@@ -63,7 +63,7 @@ func (a derivation) column() string {
 type collations struct {
 	noted      map[ir.Expr]derivation // the expressions whose collation does not follow from their arguments
 	rows       map[ir.Expr][]ir.Col   // the fields of the rows that do not tell their collations
-	linguistic bool                   // something may be ordered by language; until then nothing is derived
+	linguistic bool                   // something may not be ordered by its bytes, or fold only ASCII; until then nothing is derived
 }
 
 // collator applies collations for a block.
@@ -125,7 +125,7 @@ func (c collator) named(name string) derivation {
 	if d.order, _ = c.b.env.Catalog.OrderOf(name); name == "" {
 		d.strength = defaultCollation
 	}
-	c.b.collations.linguistic = c.b.collations.linguistic || !d.order.Bytewise()
+	c.b.collations.linguistic = c.b.collations.linguistic || !d.order.Bytewise() || collation.OnlyASCII(name)
 	return d
 }
 
@@ -153,6 +153,7 @@ func (c collator) noteColumn(col *scopeCol) {
 		}
 	}
 	if t := col.expr.Type(); !isCollatable(t) {
+		c.b.collations.heed(t)
 		if r, ok := c.composite(t); ok {
 			c.noteFields(col.expr, c.ofRelation(r))
 		} else {
@@ -230,9 +231,11 @@ func (c collator) of(list ...ir.Expr) (d derivation) {
 	return d
 }
 
-func isSortKey(x ir.Expr) bool {
+func isSortKey(x ir.Expr) bool { return isCallOf(x, builtin.SortKey) }
+
+func isCallOf(x ir.Expr, function string) bool {
 	call, ok := x.(*ir.Call)
-	return ok && call.Fn != nil && call.Fn.Routine == nil && call.Fn.Name == builtin.SortKey
+	return ok && call.Fn != nil && call.Fn.Routine == nil && call.Fn.Name == function
 }
 
 // orderOf returns the order in which some values of one type are compared.

@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// padder restores the trailing blanks of character(n), which values do not store, for the functions that see them in PostgreSQL.
+// padder restores the trailing blanks of character(n), which comparisons and casts to text ignore, for the functions that see them in PostgreSQL.
 type padder struct{ k *block }
 
 var (
@@ -24,36 +24,18 @@ func hasPadding(t types.Type) bool {
 	return t.Mod >= 4 && (t.OID == types.BPCharOID || types.ElemOf(t.OID) == types.BPCharOID)
 }
 
-// padded returns a value of character(n) as a text of n characters, and any other unchanged.
+// padded returns a character string as a text with its blanks, or an array of them as one of such texts.
 func (p padder) padded(x ir.Expr) ir.Expr {
-	t := x.Type()
-	if t.OID != types.BPCharOID || t.Mod < 4 || p.k.b.env.Meanings.recording() != nil { // a printed definition shows no padding
+	if p.k.b.env.Meanings.recording() != nil { // a printed definition shows no padding
 		return x
 	}
-	if choice, ok := x.(*ir.Coalesce); ok { // a literal among its values has no length of its own
-		args, _ := ir.MapList(choice.Args, func(arg ir.Expr) ir.Expr {
-			if c, literal := arg.(*ir.Const); literal {
-				return &ir.Const{Value: c.Value, Typ: types.T(types.TextOID)}
-			}
-			return &ir.Cast{Arg: p.padded(arg), Typ: types.T(types.TextOID)}
-		})
-		return collator{p.k}.noteCopy(&ir.Coalesce{Args: args, Typ: types.T(types.TextOID)}, collator{p.k}.of(x))
+	t, text := x.Type(), types.T(types.TextOID)
+	name, args := builtin.Padded, []ir.Expr{x}
+	if t.OID == types.BPCharOID && t.Mod >= 4 {
+		name, args = "rpad", []ir.Expr{&ir.Cast{Arg: x, Typ: text}, &ir.Const{Value: types.Int(int64(t.Mod - 4)), Typ: types.T(types.Int4OID)}}
 	}
-	text, length := types.T(types.TextOID), &ir.Const{Value: types.Int(int64(t.Mod - 4)), Typ: types.T(types.Int4OID)}
-	rpad, _ := builtin.Resolve("rpad", []types.OID{types.TextOID, types.Int4OID})
-	call := &ir.Call{Fn: rpad.Func, Args: []ir.Expr{&ir.Cast{Arg: x, Typ: text}, length}, Typ: text}
-	return collator{p.k}.noteCopy(call, collator{p.k}.of(x))
-}
-
-// paddedElements is padded for an array of character(n).
-func (p padder) paddedElements(x ir.Expr) ir.Expr {
-	t := x.Type()
-	if types.ElemOf(t.OID) != types.BPCharOID || t.Mod < 4 || p.k.b.env.Meanings.recording() != nil {
-		return x
-	}
-	texts, length := types.T(types.ArrayOf(types.TextOID)), &ir.Const{Value: types.Int(int64(t.Mod - 4)), Typ: types.T(types.Int4OID)}
-	pad, _ := builtin.Resolve(builtin.PadElements, []types.OID{texts.OID, types.Int4OID})
-	return &ir.Call{Fn: pad.Func, Args: []ir.Expr{&ir.Cast{Arg: x, Typ: texts}, length}, Typ: texts}
+	pad, _ := builtin.Resolve(name, ir.TypeOIDs(args))
+	return collator{p.k}.noteCopy(&ir.Call{Fn: pad.Func, Args: args, Typ: types.T(pad.Ret)}, collator{p.k}.of(x))
 }
 
 // arguments pads the arguments of a built-in function in place, if it sees the blanks.
@@ -65,7 +47,7 @@ func (p padder) arguments(function string, args []ir.Expr) {
 		case oid == types.BPCharOID && slices.Contains(paddedFuncs, function):
 			args[i] = p.padded(x)
 		case types.ElemOf(oid) == types.BPCharOID && (slices.Contains(paddedFuncs, function) || slices.Contains(paddedArrayFuncs, function)):
-			args[i] = p.paddedElements(x)
+			args[i] = p.padded(x)
 		}
 	}
 }

@@ -30,7 +30,6 @@ func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 		if typs[i], err = commonType([]types.Type{lc[i].Type, rc[i].Type}, name); err != nil {
 			return nil, err
 		}
-		typs[i] = roomFor(typs[i], append(outputExprs(left, i), outputExprs(right, i)...))
 	}
 	if left, err = k.coerceOutput(left, typs, name); err != nil {
 		return nil, err
@@ -168,23 +167,6 @@ func (k *block) settleOutput(n ir.Node) (ir.Node, error) {
 		return n, nil
 	}
 	return k.coerceOutput(n, want, "SELECT")
-}
-
-// outputExprs gives the expressions that coerceOutput converts for column i.
-func outputExprs(n ir.Node, i int) []ir.Expr {
-	switch n := n.(type) {
-	case *ir.Project:
-		return []ir.Expr{n.Exprs[i]}
-	case *ir.Values:
-		out := make([]ir.Expr, len(n.Rows))
-		for r, row := range n.Rows {
-			out[r] = row[i]
-		}
-		return out
-	case *ir.Limit:
-		return outputExprs(n.Input, i)
-	}
-	return nil
 }
 
 // coerceOutput brings output columns to the wanted types. Literals directly in a select

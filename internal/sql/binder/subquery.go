@@ -206,7 +206,7 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	want, keyed := make([]types.Type, len(cols)), ir.PassThrough(s.Plan)
 	for i, c := range cols {
 		collator{k}.noteColumn(&scopeCol{expr: keyed.Exprs[i], from: c})
-		x, err := k.operator(op, schema, list[i], keyed.Exprs[i])
+		x, err := collator{k}.separately(op, schema, list[i], keyed.Exprs[i])
 		if err != nil {
 			return nil, err
 		}
@@ -219,7 +219,7 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 		}
 		s.Left = append(s.Left, call.Args[0])
 		s.Fns = append(s.Fns, call.Fn)
-		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) {
+		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) || isCallOf(call.Args[1], builtin.OrderKey) {
 			keyed.Exprs[i], keyed.Columns[i].Type, s.Plan = call.Args[1], want[i], keyed
 		}
 		if _, ok := call.Args[1].(*ir.Column); !ok {

@@ -136,6 +136,8 @@ func (c *Cast) Apply(ctx *Context, v types.Value, to types.Type, explicit bool) 
 	switch {
 	case to.Mod < 0 && to.OID != types.BPCharOID: // values of character have no trailing blanks, so that they compare bytewise
 		return v, nil
+	case to.OID == types.BPCharOID && c.From != types.BPCharOID: // a text that was a character(n) has left its blanks behind
+		v = types.Text(v.AsText())
 	case to.OID == types.BitOID && (c.From == types.Int4OID || c.From == types.Int8OID):
 		v = lowBits(v.AsText(), int(to.Mod))
 	}

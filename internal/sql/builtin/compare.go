@@ -61,6 +61,9 @@ func compareFuncOf(left, right types.OID) func(ctx *Context, a, b types.Value) (
 			return types.Compare(types.Int(a.AsInt()^flip), types.Int(b.AsInt()^flip)), nil
 		}
 	}
+	if left == types.CubeOID {
+		return func(_ *Context, a, b types.Value) (int, error) { return compareCubes(a, b), nil }
+	}
 	if left == types.RecordOID {
 		return compareRecords
 	}

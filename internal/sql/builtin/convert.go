@@ -263,6 +263,8 @@ func toText(from, to types.OID) convertFunc {
 			return types.Int(int64(uint8(v.AsInt()))), nil
 		case from == types.BoolOID:
 			return types.Text("false"), nil
+		case from == types.BPCharOID:
+			return ctx.Input(types.T(to), v.AsText())
 		}
 		return ctx.Input(types.T(to), ctx.Output(types.T(from), v))
 	}

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -16,6 +17,23 @@ func cubeOf(v types.Value, dimensions int) cube {
 	low, high := v.AsCube()
 	zeros := make([]float64, max(0, dimensions-len(low)))
 	return cube{append(low, zeros...), append(high, zeros...)}
+}
+
+// cornersOf returns a cube whose low and high are the first and the second corner, as they were written.
+func cornersOf(v types.Value) cube {
+	first, second := v.AsCorners()
+	return cube{first, second}
+}
+
+// boundsOf is cubeOf with the signs of zeros.
+func boundsOf(v types.Value) cube {
+	c := cornersOf(v)
+	for i := range c.low {
+		if cmp.Less(-c.low[i], -c.high[i]) { // NaN is the greatest
+			c.low[i], c.high[i] = c.high[i], c.low[i]
+		}
+	}
+	return c
 }
 
 func (c cube) value() (types.Value, error) {
@@ -118,17 +136,17 @@ func cubeProperties() map[string]evalFunc {
 			}
 			return types.Float(size)
 		}),
-		"cube_ll_coord": plain(func(a []types.Value) types.Value { return orZero(cubeOf(a[0], 0).low, a[1].AsInt()) }),
-		"cube_ur_coord": plain(func(a []types.Value) types.Value { return orZero(cubeOf(a[0], 0).high, a[1].AsInt()) }),
+		"cube_ll_coord": plain(func(a []types.Value) types.Value { return orZero(boundsOf(a[0]).low, a[1].AsInt()) }),
+		"cube_ur_coord": plain(func(a []types.Value) types.Value { return orZero(boundsOf(a[0]).high, a[1].AsInt()) }),
 		"cube_coord": func(_ *Context, a []types.Value) (types.Value, error) {
-			c, n := cubeOf(a[0], 0), a[1].AsInt()
+			c, n := cornersOf(a[0]), a[1].AsInt()
 			if n < 1 || n > int64(2*len(c.low)) {
 				return types.Null, types.Errorf("2202E", "cube index %d is out of bounds", n)
 			}
 			return orZero(slices.Concat(c.low, c.high), n), nil
 		},
 		"cube_coord_llur": func(_ *Context, a []types.Value) (types.Value, error) {
-			c, n := cubeOf(a[0], 0), max(a[1].AsInt(), -a[1].AsInt())
+			c, n := boundsOf(a[0]), max(a[1].AsInt(), -a[1].AsInt())
 			if n == 0 {
 				return types.Null, types.Errorf("2202E", "zero cube index is not defined")
 			}
@@ -145,7 +163,7 @@ func cubeProperties() map[string]evalFunc {
 func makeCube(_ *Context, a []types.Value) (types.Value, error) {
 	var c cube
 	if a[0].Kind() == types.KindBytes {
-		c, a = cubeOf(a[0], 0), a[1:]
+		c, a = cornersOf(a[0]), a[1:]
 	}
 	low, high := a[:1], a[len(a)-1:]
 	if a[0].Kind() == types.KindArray {
@@ -166,7 +184,7 @@ func makeCube(_ *Context, a []types.Value) (types.Value, error) {
 func errCubeNulls() error { return types.Errorf("2202E", "cannot work with arrays containing NULLs") }
 
 func cubeSubset(_ *Context, a []types.Value) (types.Value, error) {
-	from, to := cubeOf(a[0], 0), cube{}
+	from, to := cornersOf(a[0]), cube{}
 	for _, e := range a[1].AsArray().Elems {
 		if e.IsNull() {
 			return types.Null, errCubeNulls()

@@ -15,21 +15,24 @@ func padFuncs() map[string]evalFunc {
 		"rtrim(text)": trim(strings.TrimRight), "rtrim(text,text)": trim(strings.TrimRight),
 		"lpad(text,int4)": pad(true), "lpad(text,int4,text)": pad(true),
 		"rpad(text,int4)": pad(false), "rpad(text,int4,text)": pad(false),
-		PadElements: padElements,
+		Padded: padded,
 	}
 }
 
-// PadElements is the function by which the binder restores the trailing blanks in an array of character(n).
-const PadElements = "helios_pad_elements"
+// Padded is the function by which the binder turns a character string, or an array of them, into text with its blanks.
+const Padded = "helios_padded"
 
-func padElements(ctx *Context, a []types.Value) (types.Value, error) {
-	if err := checkSize(max(0, a[1].AsInt()) * int64(len(a[0].AsArray().Elems))); err != nil {
-		return types.Null, err
+func padded(ctx *Context, a []types.Value) (types.Value, error) {
+	var total int64
+	text := func(v types.Value) (types.Value, error) {
+		s := ctx.Output(types.T(types.BPCharOID), v)
+		total += int64(len(s))
+		return types.Text(s), checkSize(total)
 	}
-	return mapText(a[0], func(s string) (string, error) {
-		padded, err := pad(false)(ctx, []types.Value{types.Text(s), a[1]})
-		return padded.AsText(), err
-	})
+	if a[0].Kind() == types.KindArray {
+		return mapElements(a[0], types.TextOID, text)
+	}
+	return text(a[0])
 }
 
 // trim cuts characters of a set, blanks by default.

@@ -123,10 +123,10 @@ func joinRanges(whole bool) evalFunc {
 		case whole && !overlapping(r, s) && !meeting(r.Upper, s.Lower) && !meeting(s.Upper, r.Lower):
 			return types.Null, types.Errorf("22000", "result of range union would not be contiguous")
 		}
-		if s.Lower.Compare(r.Lower) < 0 {
+		if s.Lower.Compare(r.Lower) <= 0 {
 			r.Lower = s.Lower
 		}
-		if s.Upper.Compare(r.Upper) > 0 {
+		if s.Upper.Compare(r.Upper) >= 0 {
 			r.Upper = s.Upper
 		}
 		return types.RangeValue(r)

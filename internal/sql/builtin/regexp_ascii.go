@@ -2,7 +2,9 @@ package builtin
 
 import (
 	"fmt"
+	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -35,6 +37,9 @@ func moveBack(r rune) rune {
 	return r
 }
 
+// MoveBack is ASCIIResult of a text.
+func MoveBack(s string) string { return strings.Map(moveBack, s) }
+
 var escapedCharacter = regexp.MustCompile(`(?s)\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|x[[:xdigit:]]{2}|.)`)
 
 func moveEscapesOut(pattern string) string {
@@ -53,10 +58,29 @@ func onEachText(change func(string) string) evalFunc {
 	}
 }
 
+// rowsInASCII returns a set-returning function of a text and a regular expression under the collation "C".
+func rowsInASCII(f evalSetFunc) evalSetFunc {
+	return func(ctx *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
+		a = slices.Clone(a)
+		a[0], a[1] = types.Text(strings.Map(moveOut, a[0].AsText())), types.Text(moveEscapesOut(strings.Map(moveOut, a[1].AsText())))
+		rows, err := f(ctx, a)
+		return func(yield func(types.Row, error) bool) {
+			for row, err := range rows {
+				if err == nil {
+					row[0], err = mapText(row[0], func(s string) (string, error) { return MoveBack(s), nil })
+				}
+				if !yield(row, err) {
+					return
+				}
+			}
+		}, err
+	}
+}
+
 func asciiMatchFuncs() map[string]evalFunc {
 	return map[string]evalFunc{
 		ASCIISubject: onEachText(func(s string) string { return strings.Map(moveOut, s) }),
 		ASCIIRegexp:  onEachText(func(s string) string { return moveEscapesOut(strings.Map(moveOut, s)) }),
-		ASCIIResult:  onEachText(func(s string) string { return strings.Map(moveBack, s) }),
+		ASCIIResult:  onEachText(MoveBack),
 	}
 }

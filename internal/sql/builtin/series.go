@@ -200,6 +200,7 @@ func textSetFuncs() map[string]evalSetFunc {
 	return map[string]evalSetFunc{
 		"regexp_split_to_table(text,text)": split, "regexp_split_to_table(text,text,text)": split,
 		"regexp_matches(text,text)": matches, "regexp_matches(text,text,text)": matches,
+		ASCIICase + "regexp_split_to_table": rowsInASCII(split), ASCIICase + "regexp_matches": rowsInASCII(matches),
 		"string_to_table(text,text)": toTable, "string_to_table(text,text,text)": toTable,
 	}
 }

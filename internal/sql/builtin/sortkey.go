@@ -27,14 +27,7 @@ func sortKey(ctx *Context, a []types.Value) (types.Value, error) {
 		total += int64(len(key))
 		return key, cmp.Or(err, checkSize(total))
 	}
-	if a[0].Kind() != types.KindJSONB {
-		return mapText(a[0], keyed)
-	}
-	document, err := types.ParseJSON(a[0].AsText())
-	if err == nil {
-		err = keyStrings(&document, keyed)
-	}
-	return document.Value(), err
+	return mapText(a[0], keyed)
 }
 
 // keyStrings replaces the strings of a document by their sort keys. A member of an object becomes a pair of its name

@@ -29,6 +29,7 @@ func typedFuncs() map[string]typedFunc {
 	}
 	maps.Copy(m, typedArrayFuncs())
 	maps.Copy(m, enumTypedFuncs())
+	maps.Copy(m, orderKeyFuncs())
 	return m
 }
 

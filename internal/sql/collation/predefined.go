@@ -78,3 +78,6 @@ func Find(name string) (Predefined, bool) {
 	}
 	return Predefined{}, false
 }
+
+// OnlyASCII reports whether only the characters of ASCII have cases and classes under the collation with a name.
+func OnlyASCII(name string) bool { return name == "C" || name == "POSIX" || name == "ucs_basic" }

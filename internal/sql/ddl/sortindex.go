@@ -42,7 +42,8 @@ func (d collationDefiner) mayBeLinguistic(rel *catalog.Relation) bool {
 		return linguistic(k.CollationName()) || strings.Contains(k.Expr, "COLLATE")
 	}
 	return linguistic("") || slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return linguistic(c.Collation) }) ||
-		rel.Partitioned() && slices.ContainsFunc(rel.Partitioning.Keys, declares) ||
+		rel.Partitioned() && (slices.ContainsFunc(rel.Partitioning.Keys, declares) ||
+			slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return binder.SortsByKey(c.Type) })) ||
 		slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
 			return x.Sorts != "" || strings.Contains(x.Where, "COLLATE") || slices.ContainsFunc(x.Keys, declares)
 		})
@@ -174,6 +175,18 @@ func errNondeterministic(what string) error {
 	return notYet(what+" with a nondeterministic collation", "Give the column a deterministic collation, and add a unique index with a COLLATE clause.")
 }
 
+// partitionsByStoredForm reports whether a key of a new table has values that its partitions would not order as queries do.
+func (s sortIndexer) partitionsByStoredForm(k catalog.IndexKey) bool {
+	if _, existed := s.before.ByOID(s.rel.OID); existed {
+		return false
+	}
+	if k.Column != 0 {
+		return binder.SortsByKey(s.rel.Columns[k.Column-1].Type)
+	}
+	x, err := binder.BindExpr(k.ParsedExpr(), s.rel, types.Type{}, s.bindKept())
+	return err == nil && binder.SortsByKey(x.Type())
+}
+
 // checkBytewise refuses collations in the keys that place rows or link tables, which compare bytes.
 func (s sortIndexer) checkBytewise() error {
 	columns := placeColumns(s.rel)
@@ -206,6 +219,8 @@ func (s sortIndexer) checkBytewise() error {
 			return err
 		case order.Nondeterministic:
 			return errNondeterministic("a primary, foreign, shard or partition key")
+		case ranged && i >= len(columns) && s.partitionsByStoredForm(k):
+			return notYet("partitioning by ranges of hstore or cube", "Partition by a text or a number that is taken from the value.")
 		case ranged && !order.Bytewise():
 			return notYet("dividing a table by ranges of text that is ordered by language", "Declare the key with COLLATE \"C\".")
 		}

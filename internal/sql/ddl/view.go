@@ -180,7 +180,7 @@ func (a *applier) replaceView(old, v *catalog.Relation) error {
 		case now.Name != c.Name:
 			return types.Errorf("42P16", "cannot change name of view column %q to %q", c.Name, now.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
-		case now.Type != c.Type:
+		case now.Type != c.Type && !losesLength(c.Type, now.Type):
 			return types.Errorf("42P16", "cannot change data type of view column %q from %s to %s", c.Name, types.FormatType(c.Type), types.FormatType(now.Type))
 		}
 	}
@@ -312,4 +312,10 @@ func (e *expander) fromItem(t sql.TableExpr, ctes []sql.CTE) error {
 		}
 	}
 	return nil
+}
+
+// losesLength reports whether a character(n) becomes a bpchar. Release 0.6.0 gave a view's column the former type
+// where a literal stands beside such a value.
+func losesLength(old, now types.Type) bool {
+	return now == types.T(old.OID) && (old.OID == types.BPCharOID || types.ElemOf(old.OID) == types.BPCharOID)
 }

@@ -120,13 +120,17 @@ func TestConstantsDuringAnUpgrade(t *testing.T) {
 }
 
 func TestEarlierTextRules(t *testing.T) {
-	env := plantest.Env(t, `CREATE TABLE code (id int, c char(5) CHECK (c NOT LIKE 'X'), s text, r real, v vector(2));
+	env := plantest.Env(t, `CREATE TABLE code (id int, c char(5) CHECK (c NOT LIKE 'X'), s text, r real, v vector(2),
+			raw text COLLATE "C", j json, free bpchar);
 		CREATE INDEX partial ON code (id) WHERE c NOT LIKE 'AB'; CREATE INDEX padded ON code (octet_length(c));
 		CREATE INDEX frugal ON code (substring(s, 'a.*?b+')); CREATE INDEX greedy ON code (substring(s, 'a.*b+'));
 		CREATE INDEX word ON code (regexp_replace(s, '\W', '')); CREATE INDEX alpha ON code (id) WHERE s ~ '^[[:alpha:]]';
 		CREATE INDEX similar_ ON code (id) WHERE s SIMILAR TO '\w%'; CREATE INDEX digit ON code (id) WHERE s ~ '\d';
 		CREATE INDEX path ON code (jsonb_path_exists(s::jsonb, '$ ? (@ like_regex "\\w")'));
-		CREATE INDEX printed ON code ((r::text)); CREATE INDEX digest ON code (md5(v::text)); CREATE INDEX number ON code ((id::text))`)
+		CREATE INDEX printed ON code ((r::text)); CREATE INDEX digest ON code (md5(v::text)); CREATE INDEX number ON code ((id::text));
+		CREATE INDEX divided ON code (substring(s, '(a|ab)(b*)')); CREATE INDEX undivided ON code (substring(s, '(.*)@(.*)'));
+		CREATE INDEX folded ON code (lower(raw)); CREATE INDEX unicode ON code (lower(s)); CREATE INDEX blanks ON code (octet_length(free));
+		CREATE INDEX deep ON code ((j #>> '{a,b}')); CREATE INDEX shallow ON code ((j #>> '{a}'))`)
 	expect := func(when, doubts string, used bool) {
 		t.Helper()
 		if got := doubted(env); got != doubts {
@@ -136,6 +140,7 @@ func TestEarlierTextRules(t *testing.T) {
 		for _, where := range []string{
 			"id = 1 AND c NOT LIKE 'AB'", "octet_length(c) = 5", "substring(s, 'a.*?b+') = 'ab'",
 			`regexp_replace(s, '\W', '') = 'a'`, "md5(v::text) = ''",
+			"substring(s, '(a|ab)(b*)') = 'a'", "lower(raw) = 'a'", "j #>> '{a,b}' = 'a'",
 		} {
 			q, err := plan.Bind(plantest.Parse(t, "SELECT * FROM code WHERE "+where), env)
 			if err != nil {
@@ -158,7 +163,8 @@ func TestEarlierTextRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	env.Catalog = edit.Finish(env.Catalog.Version() + 1)
-	expect("of release 0.6.0", check+"; index partial; index padded; index frugal; index word; index alpha; index similar_; index path; index printed; index digest", false)
+	expect("of release 0.6.0", check+"; index partial; index padded; index frugal; index word; index alpha; index similar_; index path; index printed; index digest; "+
+		"index divided; index folded; index blanks; index deep", false)
 	env = applied(t, env, "REINDEX TABLE code")
 	expect("after REINDEX", check, true)
 }

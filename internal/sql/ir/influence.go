@@ -1,12 +1,14 @@
 package ir
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -24,7 +26,8 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
-			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || ordersJSON(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
+			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || ordersByKey(e) || mayPassDuplicates(e) ||
+				strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -36,14 +39,40 @@ func OwnInfluence(e Expr) builtin.Influence {
 // pads reports whether a call restores the trailing blanks of a character(n).
 func pads(c *Call) bool {
 	if c.Fn.Name != "rpad" || len(c.Args) != 2 {
-		return c.Fn.Name == builtin.PadElements
+		return c.Fn.Name == builtin.Padded
 	}
 	cast, ok := c.Args[0].(*Cast)
 	return ok && cast.Arg.Type().OID == types.BPCharOID
 }
 
-// ordersJSON reports whether a call makes the strings of a jsonb compare by language.
-func ordersJSON(c *Call) bool { return c.Fn.Name == builtin.SortKey && c.Typ.OID == types.JSONBOID }
+// ordersByKey reports whether a call makes values that are not text compare otherwise than by their stored form.
+func ordersByKey(c *Call) bool {
+	return strings.HasPrefix(c.Fn.Name, builtin.OrderKey) || c.Fn.Name == builtin.OrderHolder || c.Fn.Name == "cube_cmp"
+}
+
+// mayPassDuplicates reports whether a call follows a path in a json that may lead through a duplicate key.
+func mayPassDuplicates(c *Call) bool {
+	if !strings.HasPrefix(c.Fn.Name, "json_extract_path") {
+		return false
+	}
+	path, known := c.Args[len(c.Args)-1].(*Const)
+	return !known || path.Value.Kind() != types.KindArray || len(path.Value.AsArray().Elems) > 1
+}
+
+// followsPath and extractsGroups match the source of a routine that may do so.
+var (
+	followsPath    = regexp.MustCompile(`(?i)#>|\bjson_extract_path`)
+	extractsGroups = regexp.MustCompile(`(?is)\b(substring|regexp_(match|matches|replace|substr|instr))\s*\(.*'.*\(`)
+)
+
+// mayDifferByType reports whether a routine that a call reaches may see what a type or a collation of its arguments has gained.
+func mayDifferByType(call *Call, f *catalog.Function) bool {
+	return collation.OnlyASCII(RoutineOf(call.Fn).Collation) || slices.ContainsFunc(TypeOIDs(call.Args), func(oid types.OID) bool {
+		oid = cmp.Or(types.ElemOf(oid), oid)
+		return oid == types.BPCharOID || oid == types.JSONOID && followsPath.MatchString(f.Source) ||
+			(oid == types.HstoreOID || oid == types.CubeOID) && comparesOrSorts.MatchString(f.Source)
+	})
+}
 
 var frugalQuantifier = regexp.MustCompile(`[*+?}]\?`)
 
@@ -71,7 +100,8 @@ func mayPrintReal(call *Call, f *catalog.Function) bool {
 	return slices.ContainsFunc(TypeOIDs(call.Args), isReal) && makesText.MatchString(f.Source)
 }
 
-// mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier.
+// mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier,
+// or groups that can divide it in several ways.
 func mayMixGreed(c *Call) bool {
 	places := c.Fn.Name == "substring" || strings.HasPrefix(c.Fn.Name, "regexp_") && c.Fn.Name != "regexp_like"
 	if !places || len(c.Args) < 2 || !IsStringType(c.Args[1].Type().OID) {
@@ -81,7 +111,12 @@ func mayMixGreed(c *Call) bool {
 	if !known || c.Fn.Name == "substring" && len(c.Args) == 3 { // SIMILAR makes its own quantifiers
 		return true
 	}
-	return pattern.Value.Kind() == types.KindText && frugalQuantifier.MatchString(pattern.Value.AsText())
+	if pattern.Value.Kind() != types.KindText {
+		return false
+	}
+	text, mayHaveFlags := pattern.Value.AsText(), len(c.Args) > 2 && (c.Fn.Name != "regexp_replace" || len(c.Args) > 3)
+	return frugalQuantifier.MatchString(text) || builtin.DividesMatches(text, "") ||
+		mayHaveFlags && (builtin.DividesMatches(text, "i") || builtin.DividesMatches(text, "ix"))
 }
 
 // letterClass matches the classes of a regular expression that release 0.6.0 filled differently.
@@ -130,7 +165,8 @@ func routineInfluence(call *Call) builtin.Influence {
 	for _, f := range r.Catalog.Called(r.Function) {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
 		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) || declaresLength.MatchString(f.Source) ||
-			letterClass.MatchString(f.Source) || mayOrderJSON(call, f) || mayPrintReal(call, f) {
+			letterClass.MatchString(f.Source) || mayOrderJSON(call, f) || mayPrintReal(call, f) ||
+			extractsGroups.MatchString(f.Source) || mayDifferByType(call, f) {
 			found |= builtin.ByTextRules
 		}
 	}

@@ -112,6 +112,9 @@ func (keys termKeys) cond(e ir.Expr) *ir.TermCond {
 		if e.Op == "" || len(e.Args) != 2 {
 			break
 		}
+		if subject, pattern, ok := ir.MatchInUnicode(e); ok {
+			return keys.leaf(e, subject, e.Op, pattern)
+		}
 		if c := keys.leaf(e, e.Args[0], e.Op, e.Args[1]); c != nil {
 			return c
 		}

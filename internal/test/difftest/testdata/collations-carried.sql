@@ -20,3 +20,10 @@ INSERT INTO friendship VALUES ('zed', 'Bob');
 
 CREATE FUNCTION compared() RETURNS text LANGUAGE plpgsql AS $$ DECLARE w label.word%TYPE := 'Go'; same w%TYPE := 'gO'; r record; BEGIN SELECT a, b INTO r FROM friendship WHERE a = 'ann'; RETURN concat_ws(' ', w = 'GO', same = 'GO', r.a < r.b); END $$;
 SELECT compared();
+
+-- Strings within arrays of rows.
+CREATE TABLE spelt (id int PRIMARY KEY, s text COLLATE "en-x-icu");
+INSERT INTO spelt VALUES (1, 'b'), (2, 'A'), (3, 'a'), (4, 'B');
+SELECT id FROM spelt ORDER BY ARRAY[ROW(s, 1)];
+SELECT id FROM spelt n ORDER BY ARRAY[ROW(ROW(s), 1)];
+SELECT a.id, b.id, ARRAY[ROW(a.s)] < ARRAY[ROW(b.s)], greatest(ROW(a.s), ROW(b.s)), ROW(a.s) < ANY (ARRAY[ROW(b.s)]) FROM spelt a, spelt b WHERE a.id < b.id;

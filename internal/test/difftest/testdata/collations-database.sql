@@ -96,6 +96,14 @@ SELECT id, rank() OVER (ORDER BY d->'name'), count(*) OVER (PARTITION BY d->'n')
 SELECT d->'name' FROM doc UNION SELECT '"m"' ORDER BY 1;
 SELECT id FROM (SELECT * FROM doc ORDER BY d->'name' LIMIT 4) s ORDER BY d->'name' DESC, id;
 SELECT rank('"b"'::jsonb) WITHIN GROUP (ORDER BY d->'name') FROM doc;
+SELECT id, greatest(d->'name', '"b"'), least(d->'name', '"b"', NULL), d->'name' < ANY (ARRAY['"b"'::jsonb]), sign(jsonb_cmp(d->'name', '"b"')) FROM doc;
+SELECT greatest('1.0'::jsonb, '1.00'), least('1.00'::jsonb, '1.0'), array_larger(ARRAY['"a"'::jsonb], ARRAY['"B"'::jsonb]), width_bucket('"q"'::jsonb, ARRAY['"a"', '"R"', '"z"']::jsonb[]);
+SELECT id FROM doc ORDER BY ARRAY[d->'name'], id;
+SELECT id FROM doc WHERE ARRAY[ROW(d->>'name', 1)] > ARRAY[ROW('b'::text, 1)];
+SELECT max(ARRAY[d->'name']), min(ARRAY[ROW(d->>'name')]), percentile_disc(0.4) WITHIN GROUP (ORDER BY d->'name'), mode() WITHIN GROUP (ORDER BY d->'name') FROM doc WHERE id IN (1, 2, 3, 6);
+CREATE TYPE keyed AS (s text, j jsonb);
+SELECT id FROM doc ORDER BY ARRAY[ROW('x', d->'name')::keyed], id;
+SELECT (greatest(ROW('a', '1')::keyed, ROW(d->>'name', d)::keyed)).s FROM doc;
 CREATE VIEW named AS SELECT id FROM doc WHERE d->'name' > '"b"' ORDER BY d->'name';
 SELECT pg_get_viewdef('named');
 SELECT array_agg(id) FROM named;

@@ -39,7 +39,6 @@ SELECT '1'::cube, '(1,2)'::cube, '1, 2, 3'::cube, '(1,2),(3,4)'::cube, '[(1),(1)
 SELECT '(1,2),(3)'::cube;
 SELECT '[(1,2)]'::cube;
 SELECT '(1,x)'::cube;
---@ differs: a cube is stored by its lower left and upper right corner
 SELECT '(3,2),(1,4)'::cube;
 --@ binary
 SELECT '(1,2)'::cube, '(1,2),(3,4)'::cube;

@@ -45,7 +45,6 @@ SELECT id FROM word WHERE w::name COLLATE "C" ~* 'É' OR w::char(6) COLLATE "C" 
 SELECT id, regexp_replace(w COLLATE "C", '\w+', '«\&»', 'g'), regexp_match(w COLLATE "C", '(\W)(\w*)'), regexp_count(w COLLATE "C", 'É', 1, 'i'),
   regexp_instr(w COLLATE "C", '\W'), regexp_split_to_array(w COLLATE "C", '\w'), substring(w COLLATE "C" FROM '\W+'), regexp_like(w COLLATE "C", 'é', 'i') FROM word;
 SELECT regexp_split_to_table(w COLLATE "C", 'ï') FROM word WHERE id = 4;
---@ differs: it is refused
 SELECT regexp_matches(w COLLATE "C", '\w+', 'g') FROM word WHERE id = 4;
 CREATE TABLE plain (id int PRIMARY KEY, w text CHECK (w COLLATE "C" ~ '^\w+$'));
 INSERT INTO plain VALUES (1, 'ecole');

@@ -1,0 +1,44 @@
+package shard
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/session"
+)
+
+// TestSpellingsWaitForTheUpgrade holds that no row has a spelling while a process of the previous release may read it.
+func TestSpellingsWaitForTheUpgrade(t *testing.T) {
+	version, shard := protocol.Oldest, openShard(t, vfs.NewMem())
+	e := NewEngine(shard, EngineOptions{Alone: true, Protocol: func() protocol.Version { return version }})
+	s := (&sqlShard{shard, t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})}).session()
+	s.run("CREATE EXTENSION cube; CREATE TYPE pair AS (r numrange, c char(2))")
+	s.run("CREATE TABLE t (id int PRIMARY KEY, b bpchar, r numrange[], c cube, p pair)")
+	const values = `'a ', '{"[1.50,2)"}', '(2),(1)', ROW('[1.0,2)', 'x')::pair`
+	write := func(want string) {
+		t.Helper()
+		s.run("DELETE FROM t; INSERT INTO t VALUES (0, " + values + "); INSERT INTO t VALUES (1)")
+		s.run("UPDATE t SET (b, r, c, p) = (" + values + ") WHERE id = 1")
+		s.run("INSERT INTO t SELECT i, " + values + " FROM generate_series(2, 500) i")
+		s.expect("SELECT DISTINCT concat_ws(';', b, r, c, p) FROM t", want)
+	}
+	write(`a;{"[1.5,2)"};(1),(2);("[1,2)","x ")`)
+	version = protocol.Spellings
+	write(`a ;{"[1.50,2)"};(2),(1);("[1.0,2)","x ")`)
+}
+
+// TestTrigramsUnderC holds that a match which folds only ASCII still uses an index of trigrams.
+func TestTrigramsUnderC(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).session()
+	s.run(`CREATE EXTENSION pg_trgm; CREATE TABLE t (id int PRIMARY KEY, w text COLLATE "C"); CREATE INDEX trigrams ON t USING gin (w gin_trgm_ops)`)
+	s.run("INSERT INTO t VALUES (1, 'ÉCOLE'), (2, 'éCOLE'), (3, 'other'); SET enable_seqscan = off")
+	for _, cond := range []string{"w ILIKE '%école%'", "w ~* 'école'", `w ~ 'éCOL\w'`} {
+		s.expect("SELECT id FROM t WHERE "+cond, "2")
+		if plan := s.run("EXPLAIN SELECT id FROM t WHERE " + cond); !strings.Contains(plan, "trigrams") {
+			t.Errorf("%s uses no index:\n%s", cond, plan)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package types
+
+import (
+	"bytes"
+	"testing"
+)
+
+// TestSpellings holds that a spelling survives every copy of a value, and changes no key.
+func TestSpellings(t *testing.T) {
+	for _, c := range []struct {
+		oid            OID
+		spelled, plain string
+	}{
+		{BPCharOID, "é  ", "é"},
+		{ArrayOf(BPCharOID), `{"a ",NULL}`, "{a,NULL}"},
+		{NumRangeOID, "[0.00,10.10]", "[0,10.1]"},
+		{MultirangeOf(NumRangeOID), "{(,1.0),[2,3.25)}", "{(,1),[2,3.25)}"},
+		{CubeOID, "(2),(1)", "(1),(2)"},
+		{CubeOID, "(1, 4),(2, -0)", "(1, 0),(2, 4)"},
+	} {
+		typ := T(c.oid)
+		v, err := ParseText(typ, c.spelled, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		plain := WithoutSpelling(typ, v)
+		if got := ToText(typ, plain); got != c.plain {
+			t.Errorf("%q without its spelling: got %q, want %q", c.spelled, got, c.plain)
+		}
+		if !bytes.Equal(AppendKey(nil, v, false, false), AppendKey(nil, plain, false, false)) || HashValue(v) != HashValue(plain) || !Equal(v, plain) {
+			t.Errorf("%q differs from %q", c.spelled, c.plain)
+		}
+		var temp TempRows
+		stored := make(Row, 1)
+		_, storedErr := DecodeRow(stored, AppendRow(nil, []Type{typ}, Row{v}), []Type{typ}, nil)
+		spilled, _, spilledErr := temp.Read(temp.Append(nil, Row{v}))
+		sent, sentErr := ParseBinary(typ, AppendBinary(nil, typ, v))
+		if storedErr != nil || spilledErr != nil || sentErr != nil {
+			t.Fatal(storedErr, spilledErr, sentErr)
+		}
+		for i, copied := range []Value{stored[0], spilled[0], sent, new(Keeper).Keep(v)} {
+			if got := ToText(typ, copied); got != c.spelled {
+				t.Errorf("copy %d: got %q, want %q", i, got, c.spelled)
+			}
+		}
+	}
+}
