@@ -80,7 +80,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 	if err := mayLock(x); err != nil {
 		return err
 	}
-	st := &prepared{variables: po.statement.variables, text: po.statement.text, fromSQL: true, cursor: true, declared: po.statement.declared, parsed: sql.Parsed{
+	st := &prepared{variables: po.statement.variables, text: po.statement.text, fromSQL: true, cursor: true, rowKeys: true, declared: po.statement.declared, parsed: sql.Parsed{
 		Statement: x.Query, Text: po.statement.parsed.Text, Offset: po.statement.parsed.Offset,
 	}}
 	out := &portal{
@@ -122,21 +122,13 @@ func (po *portal) cursorRow(ctx context.Context, at int64) (types.Row, bool, err
 		if po.lost != nil {
 			return nil, false, po.lost
 		}
-		row, ok, err := po.rows.next(ctx)
+		row, ok, err := po.next(ctx)
 		if err != nil {
 			return nil, false, err
 		}
 		if !ok {
 			c.ended = true
 			break
-		}
-		po.rows.busy = true
-		row, err = c.list.compute(ctx, row)
-		if po.rows != nil {
-			po.rows.busy = false
-		}
-		if err != nil {
-			return nil, false, err
 		}
 		c.read++
 		if !c.scroll {

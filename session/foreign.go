@@ -55,7 +55,7 @@ func (s *Session) watchKeys(ctx context.Context, log *exec.KeyLog) error {
 	if log == nil || len(log.Entries) == 0 || log.Checked {
 		return nil
 	}
-	if tx, ok := s.tx.tx.(keyEnforcer); ok {
+	if tx, ok := s.tx.tx.(keyEnforcer); ok && s.routines.writers.Tables() == nil { // it would change rows unobserved
 		if done, err := tx.EnforceKeys(ctx, log.Entries); done || err != nil {
 			return err
 		}

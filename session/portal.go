@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
@@ -27,6 +28,7 @@ type portal struct {
 
 	locked *plan.Query // whose relations the query has locked
 	rows   *rowReader  // of a query that has begun
+	locks  *lockedRows // nil unless the query locks rows and is fetched in pieces
 	result *exec.Result
 	sent   int64 // rows given to the client so far
 	done   bool  // ran to its end
@@ -127,13 +129,23 @@ func (s *Session) open(ctx context.Context, po *portal) (err error) {
 	if po.statement, err = s.atCursor(po.statement); err != nil {
 		return err
 	}
-	return s.replanning(ctx, func() error {
+	err = s.replanning(ctx, func() error {
 		err := s.openOnce(ctx, po)
 		if err != nil && !po.internal && WantsReplan(err) {
 			return cmp.Or(rereadLabels(s, po), err)
 		}
 		return err
 	})
+	if err != nil || !po.statement.rowKeys {
+		return err
+	}
+	if po.locks, err = observeLocked(ctx, po.statement.entry.query, s.execEnv(po.params), s.host.options.Admission); err != nil {
+		return s.finish(po, err)
+	}
+	if po.locks != nil {
+		po.columns = slices.Clip(po.columns[:po.locks.keys.Shown])
+	}
+	return nil
 }
 
 // replanning plans and runs a statement, again as long as the engine asks for that.
@@ -322,6 +334,7 @@ func (s *Session) finish(po *portal, err error) error {
 	}
 	err = errors.Join(err, po.rows.close())
 	po.rows = nil
+	po.locks.Close()
 	if q := po.statement.entry; err == nil && q != nil && q.query != nil && q.query.Target != nil && po.result != nil {
 		po.result.EachWrite(q.query, s.changed)
 	}
@@ -336,6 +349,9 @@ func (s *Session) finish(po *portal, err error) error {
 func (s *Session) runQuery(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	if po.rows == nil {
 		po.whole = limit <= 0 && s.tx.only && s.tx.state == implicit
+		if limit > 0 && po.name != "" && mayLockRows(po.statement) { // the unnamed portal ends with the next statement
+			po.statement = po.statement.withRowKeys()
+		}
 		po.relays = s.relayer.tries(po.statement)
 		if err := s.open(ctx, po); err != nil {
 			return "", err
@@ -399,12 +415,12 @@ func (s *Session) complete(ctx context.Context, po *portal) error {
 
 // sendRows gives rows to the client; more is true if the limit came first.
 func (s *Session) sendRows(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (sent int64, more bool, err error) {
-	if limit <= 0 && po.rows.rows == nil && len(po.rows.batch) == 1 && !printsNames(po.columns) && !mayHaveLabels(po.columns) { // a point query
+	if limit <= 0 && po.rows.rows == nil && po.locks == nil && len(po.rows.batch) == 1 && !printsNames(po.columns) && !mayHaveLabels(po.columns) { // a point query
 		return 1, false, po.sendFound(w)
 	}
 	send := s.rowSender(po.columns, w)
 	for limit <= 0 || sent < int64(limit) {
-		row, ok, err := po.rows.next(ctx)
+		row, ok, err := po.next(ctx)
 		if err != nil || !ok {
 			return sent, false, err
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,6 +14,9 @@ import (
 // engine ends that or rolls it back to a savepoint.
 type portalSet struct {
 	byName map[string]*portal
+
+	writers *exec.Writers // that locking queries observe
+	marks   []int         // of writers, by the level of a savepoint
 
 	finish   func(*portal, error) error           // closes a portal's query
 	complete func(context.Context, *portal) error // spools its remaining rows
@@ -171,6 +175,7 @@ func (p *portalSet) end(_ context.Context, how ending) {
 	if how == aborted {
 		return
 	}
+	p.writers.DismissAll() // a routine's loop may outlive the transaction
 	for name, po := range p.byName {
 		if c := po.cursor; c != nil && c.hold && (how == committed || !c.created) {
 			c.created, po.level = false, 0
@@ -180,8 +185,8 @@ func (p *portalSet) end(_ context.Context, how ending) {
 	}
 }
 
-// savepoint has nothing to save: each portal records the level at which it was opened.
-func (p *portalSet) savepoint(savepointID) {}
+// savepoint saves nothing of the portals: each records the level at which it was opened.
+func (p *portalSet) savepoint(sp savepointID) { p.marks = append(p.marks[:sp.level], p.writers.Mark()) }
 
 // release hands the portals that were opened since to the enclosing level.
 func (p *portalSet) release(sp savepointID) {
@@ -192,5 +197,6 @@ func (p *portalSet) release(sp savepointID) {
 
 func (p *portalSet) rollbackTo(_ context.Context, sp savepointID) error {
 	p.closeIf(func(po *portal) bool { return po.level > sp.level })
+	p.writers.Undo(p.marks[sp.level])
 	return nil
 }

@@ -42,6 +42,7 @@ type prepared struct {
 	kept      bool                // it is the query of a definition that does not run it
 	renewed   bool                // it runs a query that the catalog keeps
 	rowIDs    bool                // it reads the ctids behind views: see currentof.go
+	rowKeys   bool                // it reads the keys of the rows that it locks: see lockedRows
 	own       bool                // the session's, not the user's: it asks for no privileges
 	variables *plpgsql.Bindings   // of the routine that it belongs to
 	named     *workload.Variables // those of them that it names
@@ -191,10 +192,14 @@ func (s *Session) placeOf(st *prepared) string {
 	if st.own {
 		return s.planPlace() + "\x00"
 	}
+	place := s.planPlace()
 	if st.lifted != nil {
-		return s.planPlace() + "\x00literals from " + strconv.Itoa(st.lifted.first)
+		place += "\x00literals from " + strconv.Itoa(st.lifted.first)
 	}
-	return s.planPlace()
+	if st.rowKeys {
+		place += "\x00row keys"
+	}
+	return place
 }
 
 func (s *Session) plan(st *prepared) (*plan.Query, error) {
@@ -202,7 +207,7 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	env.Fills, env.RowIDs, env.Defines, env.Kept = env.Fills || st.fills, st.rowIDs, st.kept, st.renewed
 	env.Kept = env.Kept || s.info.own && s.restrictor.waives() // a Local quotes stored expressions
 	st.bindIn(&env)
-	env.Cursor, env.Prunes = st.cursor, true
+	env.Cursor, env.RowKeys, env.Prunes = st.cursor, st.rowKeys, true
 	if st.own {
 		env.Role, env.Checked, env.Policies = 0, false, false
 	}

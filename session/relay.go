@@ -33,7 +33,7 @@ const relayTries = 2
 // the session has no state that a shard cannot stand in for.
 func (r *relayer) tries(st *prepared) int {
 	s := r.session
-	if _, router := s.engine.(Spreader); !router || s.info.own || s.routines.running() || st.own || st.cursor {
+	if _, router := s.engine.(Spreader); !router || s.info.own || s.routines.running() || st.own || st.rowKeys || s.routines.writers.Tables() != nil {
 		return 0
 	}
 	known := s.values.often()

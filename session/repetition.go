@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/types"
 )
@@ -14,6 +15,7 @@ import (
 // the same values, does not send the same notices, and finds its locks held.
 type repetitions struct {
 	advisory *advisoryLocks
+	writers  *exec.Writers
 	settings settingsHolder
 	depth    int  // statements that may still run again, one inside the other
 	exposed  bool // a drawn value may outlive its attempt, so none is handed on until the outermost one ends
@@ -51,13 +53,13 @@ const repeatedMax = 1 << 14
 
 // attemptMark is the point at which an attempt has begun.
 type attemptMark struct {
-	draws, notices int
-	locks          advisoryMark
-	settings       *values
+	draws, notices, changes int
+	locks                   advisoryMark
+	settings                *values
 }
 
 func (r *repetitions) mark() attemptMark {
-	return attemptMark{len(r.draws), len(r.notices), r.advisory.mark(), r.settings.get()}
+	return attemptMark{len(r.draws), len(r.notices), r.writers.Mark(), r.advisory.mark(), r.settings.get()}
 }
 
 // enter begins a statement that may run again until leave is called.
@@ -92,6 +94,7 @@ func (r *repetitions) abandon(m attemptMark) {
 	}
 	r.draws, r.notices = r.draws[:m.draws], r.notices[:m.notices]
 	r.advisory.abandon(m.locks)
+	r.writers.Undo(m.changes)
 	if r.settings.get() != m.settings {
 		r.settings.set(m.settings)
 	}

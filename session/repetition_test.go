@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,7 +18,7 @@ func TestExposedValueIsNotIssuedAgain(t *testing.T) {
 	for exposed, want := range map[bool]int64{false: 1, true: 2} {
 		var last int64
 		next := func(types.OID) (int64, error) { last++; return last, nil }
-		r := repetitions{advisory: &advisoryLocks{}, settings: settingsHolder{get: func() *values { return nil }}}
+		r := repetitions{advisory: &advisoryLocks{}, writers: &exec.Writers{}, settings: settingsHolder{get: func() *values { return nil }}}
 		begin := r.enter()
 		if exposed {
 			r.expose()

@@ -56,7 +56,7 @@ func newResources(s *Session) resources {
 			return s.verifyKeys(ctx, w)
 		},
 	}
-	s.portals = portalSet{byName: map[string]*portal{}, finish: s.finish, complete: s.complete}
+	s.portals = portalSet{byName: map[string]*portal{}, writers: &s.routines.writers, finish: s.finish, complete: s.complete}
 	s.portals.grow = func(bytes int64) error { return s.intake.grow(s.info.Context(), bytes) }
 	s.temp = tempSchema{
 		info: s.info, maxBytes: s.host.options.TempBytes, catalog: s.catalog, bindEnv: s.bindEnv,
@@ -65,7 +65,7 @@ func newResources(s *Session) resources {
 		changed:   func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
 	}
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}
-	s.repeated = repetitions{advisory: &s.advisory, settings: settingsHolder{func() *values { return s.values }, s.setValues}}
+	s.repeated = repetitions{advisory: &s.advisory, writers: &s.routines.writers, settings: settingsHolder{func() *values { return s.values }, s.setValues}}
 	s.notifications = notifications{
 		hub: s.host.options.Notifications, info: s.info, client: s.client, memory: s.intake.running(),
 		begin: func(ctx context.Context) (Tx, error) {

@@ -153,6 +153,7 @@ func TestDeferredQueue(t *testing.T) {
 
 func TestPortalSet(t *testing.T) {
 	p := &portalSet{
+		writers:  &exec.Writers{},
 		byName:   map[string]*portal{},
 		finish:   func(po *portal, err error) error { po.rows = nil; return err },
 		complete: func(context.Context, *portal) error { return errors.New("no memory") },
@@ -177,6 +178,7 @@ func TestPortalSet(t *testing.T) {
 	want("held")
 	noError(t, p.prePrepare())
 
+	p.savepoint(outerSavepoint)
 	released := declare("released", 1, true)
 	p.release(outerSavepoint)
 	declare("newer", 1, false)

@@ -169,7 +169,7 @@ func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.
 	if len(q.Relations) == 0 && q.StableCalls < 2 { // several calls need the snapshot of a statement
 		return exec.NewComputation(q, vars, h.env)
 	}
-	return &routineQuery{h, st}, nil
+	return &routineQuery{host: h, statement: st}, nil
 }
 
 // shareSnapshot gives a statement the snapshot of the STABLE routine that runs it, or else a place for its own if it
@@ -297,7 +297,7 @@ func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (e
 	if err := s.standIn.forbid("ends its transaction"); err != nil {
 		return err
 	}
-	if s.tx.state != implicit || s.tx.several {
+	if h.inBlock() {
 		return types.Errorf("2D000", "invalid transaction termination")
 	}
 	kept := s.characteristics(chain)

@@ -23,12 +23,27 @@ import (
 type routineQuery struct {
 	host      *routineHost
 	statement *prepared
+	keyed     *routineQuery // the same with row keys; nil until a loop needs it
 }
 
 func (q *routineQuery) Writes() bool { return !q.statement.entry.query.ReadOnly }
 
 // Bytes implements plpgsql.Sized.
 func (q *routineQuery) Bytes() int64 { return q.statement.entry.query.Bytes() }
+
+// RunForLoop implements plpgsql.Looped.
+func (q *routineQuery) RunForLoop(ctx context.Context) (*plpgsql.Result, error) {
+	if !mayLockRows(q.statement) {
+		return q.Run(ctx, 0)
+	}
+	if q.keyed == nil {
+		q.keyed = &routineQuery{host: q.host, statement: q.statement.withRowKeys()}
+	}
+	return q.keyed.Run(ctx, 0)
+}
+
+// inBlock reports whether the client's transaction keeps routines from ending it.
+func (h *routineHost) inBlock() bool { return h.session.tx.state != implicit || h.session.tx.several }
 
 func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, error) {
 	s := q.host.session
@@ -39,6 +54,10 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 	}
 	planned := po.statement.entry.query
 	res := &plpgsql.Result{Columns: planned.Fields(), Rows: q.host.NewRows()}
+	if po.locks != nil { // it outlives the portal
+		res.Columns, res.Locked, res.InBlock = res.Columns[:len(po.columns)], po.locks, q.host.inBlock()
+		po.locks = nil
+	}
 	var err error
 	for more := true; more && err == nil; {
 		var row types.Row
@@ -48,6 +67,9 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 		more = more && (planned.Target != nil || res.Rows.Len() != limit)
 	}
 	if err = s.finish(po, err); err != nil {
+		if res.Locked != nil {
+			res.Locked.Close()
+		}
 		return nil, errors.Join(err, res.Rows.Close())
 	}
 	workloadRecorder{s}.ofRoutine(po.statement)

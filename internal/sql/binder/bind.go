@@ -22,6 +22,7 @@ type Statement struct {
 	StoredEffect string      // see binder.noteCall
 	OfServer     bool        // it calls one about the server that the client is connected to
 	Barriers     bool        // the plan has security barriers, which the optimizer must lower
+	RowKeys      *ir.RowKeys // nil unless Env.RowKeys has added columns
 }
 
 // Bind binds a query or a writing statement. Errors carry PostgreSQL's SQLSTATE and, as
@@ -30,6 +31,9 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	b := newBinderWithin(env, w)
 	var dependencies *catalog.Dependencies
 	b.env.Catalog, dependencies = env.Catalog.Recording()
+	if env.RowKeys {
+		b.keyed, _ = stmt.(*sql.Select)
+	}
 	root, err := b.statement(stmt)
 	b.env.Catalog = env.Catalog
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
@@ -42,8 +46,12 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	if err != nil {
 		return Statement{}, err
 	}
+	var keys *ir.RowKeys
+	if root = b.fillParams(root); b.keyed != nil {
+		root, keys = withRowKeys(root)
+	}
 	return Statement{
-		Root: b.fillParams(root), Env: b.env, ParamTypes: params,
+		Root: root, RowKeys: keys, Env: b.env, ParamTypes: params,
 		Relations: b.relations, Permissions: b.permissions, Dependencies: dependencies.End(),
 		Volatile: b.volatile, StoredEffect: b.storedEffect, OfServer: b.ofServer, Barriers: b.barriers,
 	}, nil
@@ -107,7 +115,8 @@ type binder struct {
 	ofServer  bool
 	barriers  bool // the plan has one
 
-	storedEffect string // see noteCall
+	storedEffect string      // see noteCall
+	keyed        *sql.Select // the statement, under Env.RowKeys
 
 	permissions []*Permission
 	as          types.OID // Permission.As of what is bound now

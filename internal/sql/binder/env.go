@@ -40,6 +40,8 @@ type Env struct {
 	Meanings *Meanings
 	// RowIDs gives simple views and subqueries that are locked the ctid of the table behind them.
 	RowIDs bool
+	// RowKeys appends the keys of the rows that a query locks to its columns; see Statement.RowKeys.
+	RowKeys bool
 	// ParamTypes are the types of parameters that the client declared; 0 (or a parameter
 	// beyond the end) is inferred.
 	ParamTypes []types.OID
@@ -58,8 +60,8 @@ type Env struct {
 	// Replica reports that session_replication_role is replica: foreign keys are neither checked
 	// nor acted on.
 	Replica bool
-	// Changing are the tables that enclosing statements are updating or deleting from. Writes to
-	// them are not left to the shards, because exec.Writers must see their rows.
+	// Changing are the tables that enclosing statements are updating or deleting from, or that open cursors
+	// have locked. Writes to them are not left to the shards, because exec.Writers must see their rows.
 	Changing []types.OID
 	// Prunes reports that the caller runs only what Query.Pruned returns. A statement whose parameters select
 	// partitions is then not planned for all of them.

@@ -41,6 +41,9 @@ func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*ir.Lo
 			locks = append(locks, lock)
 		}
 	}
+	if q == k.b.keyed {
+		return withTemporaryKeys(q, k.scope.tables, locks, targets)
+	}
 	return locks, targets, nil
 }
 

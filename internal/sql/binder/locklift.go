@@ -52,18 +52,20 @@ func (l lockLifter) lift(n ir.Node) (ir.Node, []*ir.Lock) {
 			return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), locks
 		}
 	case *ir.Project:
-		return l.liftOverProject(n)
+		if !slices.ContainsFunc(n.Exprs, ir.IsVolatile) { // else it must run for locked rows only
+			return liftOverProject(n, l.lift)
+		}
 	case *ir.Join:
-		return lockLifter{outer: l.outer}.liftOverJoin(n)
+		return liftOverJoin(n, lockLifter{outer: l.outer}.lift)
 	}
 	return n, nil
 }
 
-func (l lockLifter) liftOverProject(n *ir.Project) (ir.Node, []*ir.Lock) {
-	if slices.ContainsFunc(n.Exprs, ir.IsVolatile) { // it must run for locked rows only
-		return n, nil
-	}
-	in, locks := l.lift(n.Input)
+// liftFunc returns a plan with further columns, and locks over its rows.
+type liftFunc func(ir.Node) (ir.Node, []*ir.Lock)
+
+func liftOverProject(n *ir.Project, lift liftFunc) (ir.Node, []*ir.Lock) {
+	in, locks := lift(n.Input)
 	if locks == nil {
 		return n, nil
 	}
@@ -76,14 +78,14 @@ func (l lockLifter) liftOverProject(n *ir.Project) (ir.Node, []*ir.Lock) {
 	return p, locks
 }
 
-func (l lockLifter) liftOverJoin(n *ir.Join) (ir.Node, []*ir.Lock) {
+func liftOverJoin(n *ir.Join, lift liftFunc) (ir.Node, []*ir.Lock) {
 	j := *n
 	var left, right []*ir.Lock
 	if n.Kind == ir.InnerJoin || n.Kind == ir.LeftJoin {
-		j.Left, left = l.lift(n.Left)
+		j.Left, left = lift(n.Left)
 	}
 	if n.Kind == ir.InnerJoin || n.Kind == ir.RightJoin {
-		j.Right, right = l.lift(n.Right)
+		j.Right, right = lift(n.Right)
 	}
 	if left == nil && right == nil {
 		return n, nil

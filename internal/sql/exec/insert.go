@@ -209,7 +209,7 @@ func (env *Env) conflict(n *ir.Insert) (Conflict, *updates, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	done := &updates{env: env, old: make(map[*types.Value]types.Row)}
+	done, upserter := &updates{env: env, old: make(map[*types.Value]types.Row)}, &writer{table: n.Rel}
 	triggers, err := env.rowTriggers(o.Triggers, o.Checks)
 	if err != nil {
 		return nil, nil, err
@@ -242,7 +242,7 @@ func (env *Env) conflict(n *ir.Insert) (Conflict, *updates, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row)); err != nil {
+		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row), env.Writers.changed(upserter, existing)); err != nil {
 			return nil, err
 		}
 		env.countChanges(n.Rel, o.Set, []Change{{Old: existing, New: row}})

@@ -13,20 +13,29 @@ import (
 )
 
 // Writers tracks a session's UPDATE and DELETE statements while their triggers and functions run. Each has
-// read its rows already, so it would overwrite what nested statements do to them.
+// read its rows already, so it would overwrite what nested statements do to them. It also tells observers
+// of the rows that the session changes.
 type Writers struct {
-	active  []*writer
-	changes int // made by nested statements so far
+	active    []*writer
+	observers []Observer
+	changes   int // made by nested statements so far
 }
 
-// Tables returns the tables of the tracked statements. ws may be nil.
+// Tables returns the tables of the tracked statements and of the observers. ws may be nil.
 func (ws *Writers) Tables() (tables []types.OID) {
-	for i := 0; ws != nil && i < len(ws.active); i++ {
-		if oid := ws.active[i].table.OID; !slices.Contains(tables, oid) {
-			tables = append(tables, oid)
+	if ws == nil || len(ws.active)+len(ws.observers) == 0 {
+		return nil
+	}
+	for _, w := range ws.active {
+		tables = append(tables, w.table.OID)
+	}
+	for _, o := range ws.observers {
+		for _, t := range o.Targets() {
+			tables = append(tables, t.Rel.OID)
 		}
 	}
-	return tables
+	slices.Sort(tables)
+	return slices.Compact(tables)
 }
 
 // Mark returns the point to which Undo goes back.
@@ -36,6 +45,9 @@ func (ws *Writers) Mark() int { return ws.changes }
 func (ws *Writers) Undo(mark int) {
 	if ws.changes == mark {
 		return
+	}
+	for _, o := range ws.observers {
+		o.Undo(mark)
 	}
 	for _, w := range ws.active {
 		maps.DeleteFunc(w.overtaken, func(_ string, number int) bool { return number > mark })
@@ -52,7 +64,7 @@ func (ws *Writers) enter(w *writer) (leave func()) {
 	return func() { ws.active = slices.Delete(ws.active, w.depth, len(ws.active)) }
 }
 
-// changed reports a row that w has changed to the statements around it.
+// changed reports a row that w has changed to the statements around it, and to the observers.
 func (ws *Writers) changed(w *writer, old types.Row) error {
 	if ws == nil {
 		return nil
@@ -61,9 +73,8 @@ func (ws *Writers) changed(w *writer, old types.Row) error {
 	if w.overtaken != nil {
 		around = around[:w.depth]
 	}
-	inTree := func(r *catalog.Relation) bool { return r.Partitioned() || r.Partition != nil }
 	for _, outer := range around {
-		if outer.table.OID != w.table.OID && !(inTree(outer.table) && inTree(w.table)) {
+		if !mayShareRows(outer.table, w.table) {
 			continue
 		}
 		key, err := w.keyOf(old)
@@ -75,7 +86,13 @@ func (ws *Writers) changed(w *writer, old types.Row) error {
 			outer.overtaken[key] = ws.changes
 		}
 	}
-	return nil
+	return ws.notify(w, old)
+}
+
+// mayShareRows reports whether two tables are the same, or may be in the same tree of partitions.
+func mayShareRows(a, b *catalog.Relation) bool {
+	inTree := func(r *catalog.Relation) bool { return r.Partitioned() || r.Partition != nil }
+	return a.OID == b.OID || inTree(a) && inTree(b)
 }
 
 // keyOf identifies a row by the table that stores it, whichever ancestor a statement names.
@@ -88,11 +105,16 @@ func (w *writer) keyOf(row types.Row) (string, error) {
 		}
 		table, row = leaf.Rel, toLeaf(leaf, row)
 	}
+	return storedKey(table, row), nil
+}
+
+// storedKey identifies a row of a table that is not partitioned.
+func storedKey(table *catalog.Relation, row types.Row) string {
 	key := binary.BigEndian.AppendUint32(nil, uint32(table.OID))
 	for _, i := range ir.KeyPositions(table) {
 		key = types.AppendKey(key, row[i], false, false)
 	}
-	return string(key), nil
+	return string(key)
 }
 
 // checkUnchanged refuses to write a row that a trigger's statement has changed. w may be nil.

@@ -23,7 +23,7 @@ func SpreadWrites(env binder.Env, root ir.Node) map[*catalog.Relation]bool {
 		if len(ir.WatchesOf(n)) > 0 {
 			watched = append(watched, rel)
 		}
-		if slices.Contains(env.Changing, rel.OID) || rel.Partition != nil && len(env.Changing) > 0 {
+		if isChanging(env, rel) {
 			out[rel] = true
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.
@@ -38,6 +38,11 @@ func SpreadWrites(env binder.Env, root ir.Node) map[*catalog.Relation]bool {
 		}
 	}
 	return out
+}
+
+// isChanging reports whether the session must see each row of a table that is changed.
+func isChanging(env binder.Env, rel *catalog.Relation) bool {
+	return slices.Contains(env.Changing, rel.OID) || rel.Partition != nil && len(env.Changing) > 0
 }
 
 // hasForeignKeys reports whether a table can be on either side of a foreign key.
@@ -119,7 +124,7 @@ func staysLocal(env binder.Env, k *ir.ForeignKey, side ir.Side, w ir.Change, see
 	default:
 		return true
 	}
-	if len(k.Child.Triggers) > 0 || !keysStayLocal(k.Child, nil) || next.Kind == 'u' && (ir.MovesColumns(k.Child, next.Set) || binder.ChecksNeedSession(env, k.Child)) {
+	if len(k.Child.Triggers) > 0 || isChanging(env, k.Child) || !keysStayLocal(k.Child, nil) || next.Kind == 'u' && (ir.MovesColumns(k.Child, next.Set) || binder.ChecksNeedSession(env, k.Child)) {
 		return false
 	}
 	ok := true

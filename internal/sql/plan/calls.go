@@ -90,3 +90,6 @@ func (p *planner) splitOnFetch(q Query) (*onFetch, error) {
 	q.Volatile = q.Volatile && calls(q.Root)
 	return &onFetch{&q, exprs}, p.planGeneric(&q)
 }
+
+// RowKeysOf describes the columns that binder.Env.RowKeys has added to a query; nil for none.
+func RowKeysOf(q *Query) *ir.RowKeys { return q.rowKeys }

@@ -58,7 +58,8 @@ type Query struct {
 	// is, chooses again.
 	normal *optimizer.Normalized
 
-	onFetch *onFetch // of a cursor; see OnFetch
+	onFetch *onFetch    // of a cursor; see OnFetch
+	rowKeys *ir.RowKeys // see RowKeysOf
 
 	sketch bool  // see Sketch
 	bytes  int64 // see Bytes; without the variants
@@ -109,6 +110,7 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		Relations:      s.Relations,
 		Permissions:    s.Permissions,
 		CatalogVersion: env.Catalog.Version(),
+		rowKeys:        s.RowKeys,
 	}
 	if q.Kind == "SELECT" {
 		q.Columns = []ResultColumn{} // rows without columns are rows

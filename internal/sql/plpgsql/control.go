@@ -241,7 +241,7 @@ type queryLoop struct {
 }
 
 func (s *queryLoop) run(f *frame) (after flow, err error) {
-	res, err := f.runRows(s.source)
+	res, err := f.runRows(s.source, forLoop)
 	if err != nil {
 		return flowNext, err
 	}
@@ -251,7 +251,7 @@ func (s *queryLoop) run(f *frame) (after flow, err error) {
 	if res.Count == 0 {
 		return flowNext, f.assignRow(s.targets, nil, columns)
 	}
-	err = f.eachRow(res, func(row types.Row) (err error) {
+	err = f.eachFetched(res, func(row types.Row) (err error) {
 		if err := f.assignRow(s.targets, row, columns); err != nil {
 			return err
 		}
@@ -354,7 +354,7 @@ type returnQuery struct {
 }
 
 func (s *returnQuery) run(f *frame) (flow, error) {
-	res, err := f.runRows(s.source)
+	res, err := f.runRows(s.source, 0)
 	if err != nil {
 		return flowNext, err
 	}

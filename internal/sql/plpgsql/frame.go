@@ -23,6 +23,7 @@ type frame struct {
 
 	started  bool // the arguments have been passed
 	measured bool // the stack had room for a call from this frame
+	atomic   bool // it is a function, or is called where no transaction may end
 
 	at       *position    // the statement under way
 	located  *types.Error // the last error that was given this frame's context

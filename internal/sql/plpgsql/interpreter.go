@@ -86,6 +86,9 @@ type Result struct {
 	Rows    Rows            // the caller closes them
 	Count   int64           // rows returned or changed
 	Outputs []int           // of CALL: the argument that each column belongs to
+
+	Locked  LockedRows // of a Looped query that locks rows, or nil; the caller closes it
+	InBlock bool       // with Locked: the routine runs in a transaction block
 }
 
 // Rows is a list of rows that may spill to disk.
@@ -227,6 +230,7 @@ func (in *Interpreter) runAuthorized(f *frame) error {
 	}
 	f.caller, in.top, f.started = in.top, f, true
 	in.depth, in.atomic = in.depth+1, in.atomic+atomic
+	f.atomic = in.atomic > 0
 	defer func() { in.top, in.depth, in.atomic = f.caller, in.depth-1, in.atomic-atomic }()
 	if r.Language == "sql" {
 		return f.runSQL()

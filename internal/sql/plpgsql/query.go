@@ -69,7 +69,7 @@ func (f *frame) runQuery(q *query, limit int) (*Result, error) {
 		return nil, err
 	}
 	defer p.bind(p.bind(f))
-	res, err := p.Run(f.ctx, limit)
+	res, err := p.run(f.ctx, limit)
 	if err != nil && f.routine.Language != "sql" {
 		return nil, withContext(withoutPosition(err), `SQL statement "`+q.parsed.Text+`"`)
 	}
@@ -80,6 +80,9 @@ func (f *frame) runQuery(q *query, limit int) (*Result, error) {
 func (r *Result) close() {
 	if r.Rows != nil {
 		_ = r.Rows.Close()
+	}
+	if r.Locked != nil {
+		r.Locked.Close()
 	}
 }
 
@@ -211,8 +214,8 @@ func (f *frame) runSource(s source, limit int) (*Result, error) {
 }
 
 // runRows is runSource for a statement that has to return rows.
-func (f *frame) runRows(s source) (*Result, error) {
-	res, err := f.runSource(s, 0)
+func (f *frame) runRows(s source, limit int) (*Result, error) {
+	res, err := f.runSource(s, limit)
 	if err == nil && res.Columns == nil {
 		res.close()
 		return nil, types.Errorf("42P11", "cannot open a statement that returns no rows as a cursor")

@@ -1,0 +1,94 @@
+package binder
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// keyExposer implements Env.RowKeys. It widens the rows of a bound query by the keys that its locks read.
+type keyExposer struct {
+	keys    *ir.RowKeys
+	altered bool // a filter or a join above changes the number of rows
+}
+
+// withRowKeys returns a query whose rows end with the keys of its locks. keys is nil if it has no lock whose rows reach
+// the result one after another.
+func withRowKeys(root ir.Node) (_ ir.Node, keys *ir.RowKeys) {
+	keys = &ir.RowKeys{Shown: len(root.Cols())}
+	root, locks := keyExposer{keys: keys}.expose(root)
+	if len(locks) == 0 {
+		return root, nil
+	}
+	for _, lock := range locks {
+		keys.Targets = append(keys.Targets, lock.Targets...)
+	}
+	return root, keys
+}
+
+// expose is like lockLifter.lift, but leaves the locks in place and returns copies. It ends at a sort, because PostgreSQL
+// locks all rows below one before it returns the first.
+func (x keyExposer) expose(n ir.Node) (ir.Node, []*ir.Lock) {
+	switch n := n.(type) {
+	case *ir.Lock:
+		in, locks := x.expose(n.Input)
+		if locks = append(locks, &ir.Lock{Targets: slices.Clone(n.Targets)}); n.Strength == keysOnly {
+			return in, locks
+		}
+		return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), locks
+	case *ir.With:
+		with := *n
+		body, locks := x.expose(n.Body)
+		with.Body = body
+		return &with, locks
+	case *ir.Project:
+		return liftOverProject(n, x.expose)
+	case *ir.Join:
+		return liftOverJoin(n, keyExposer{x.keys, true}.expose)
+	case *ir.Filter:
+		x.altered = true
+	case *ir.Limit, *ir.Barrier:
+	default:
+		return n, nil
+	}
+	in, locks := x.expose(n.Inputs()[0])
+	if locks == nil {
+		return n, nil
+	}
+	if limit, ok := n.(*ir.Limit); ok && !ir.IsFence(limit) {
+		x.noteLimit(limit)
+	}
+	return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), locks
+}
+
+func (x keyExposer) noteLimit(l *ir.Limit) {
+	x.keys.Offset = x.keys.Offset || l.Offset != nil
+	switch {
+	case l.Count == nil:
+	case x.altered || x.keys.Count != nil || ir.HasSubPlan(l.Count) || ir.IsVolatile(l.Count):
+		x.keys.Count = &ir.Const{Value: types.Int(0), Typ: l.Count.Type()}
+	default:
+		x.keys.Count = l.Count
+	}
+}
+
+// keysOnly is the strength of a Lock that locks nothing, and that withRowKeys removes.
+const keysOnly = "keys only"
+
+// withTemporaryKeys adds to the locks of a query one that names the keys of its temporary tables, whose rows need no lock.
+func withTemporaryKeys(q *sql.Select, tables []*scopeTable, locks []*ir.Lock, targets []target) ([]*ir.Lock, []target, error) {
+	for _, t := range tables {
+		named := func(l sql.Locking) bool { return len(l.Of) == 0 || slices.Contains(l.Of, t.name) }
+		if t.rel == nil || !t.rel.Temp || t.rel.PrimaryKey == nil || len(t.system) == 0 || !slices.ContainsFunc(q.Locking, named) {
+			continue
+		}
+		keys, more, err := lockTarget(t, nil, targets)
+		if err != nil {
+			return nil, nil, err
+		}
+		locks, targets = append(locks, &ir.Lock{Strength: keysOnly, Targets: []ir.LockTarget{keys}}), more
+	}
+	return locks, targets, nil
+}

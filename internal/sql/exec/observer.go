@@ -1,0 +1,70 @@
+package exec
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// Observer is told of the rows of some tables that a session updates or deletes.
+type Observer interface {
+	// Targets returns the tables.
+	Targets() []ir.LockTarget
+	// Changed takes a row's key, as LockedKey returns it, and the number of the change. Numbers increase.
+	Changed(key string, number int) error
+	// Undo reports that the changes with a number above mark have been rolled back.
+	Undo(mark int)
+}
+
+// Observe adds an observer.
+func (ws *Writers) Observe(o Observer) { ws.observers = append(ws.observers, o) }
+
+// Dismiss removes an observer, if it is there.
+func (ws *Writers) Dismiss(o Observer) {
+	ws.observers = slices.DeleteFunc(ws.observers, func(other Observer) bool { return other == o })
+}
+
+// DismissAll removes all observers.
+func (ws *Writers) DismissAll() { ws.observers = nil }
+
+// notify reports a row that w has changed to the observers of its table.
+func (ws *Writers) notify(w *writer, old types.Row) error {
+	for _, o := range ws.observers {
+		if !slices.ContainsFunc(o.Targets(), func(t ir.LockTarget) bool { return mayShareRows(t.Rel, w.table) }) {
+			continue
+		}
+		key, err := w.keyOf(old)
+		if err != nil {
+			return err
+		}
+		ws.changes++
+		if err := o.Changed(key, ws.changes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LockedKey returns the function that gives, for a row of a query, the key of the row that it has locked in one table.
+func LockedKey(ctx context.Context, t ir.LockTarget, env *Env) func(types.Row) (string, error) {
+	attrs, sparse := ir.KeyPositions(t.Rel), make(types.Row, len(t.Rel.Columns))
+	var router *tupleRouter
+	if t.Partitions != nil {
+		attrs, router = t.Partitions.IdentityAttrs(), &tupleRouter{env.start(ctx), t.Partitions, map[*ir.Expr][]evaluator{}}
+	}
+	return func(row types.Row) (string, error) {
+		for i, attr := range attrs {
+			sparse[attr] = row[t.Key[i]]
+		}
+		if router == nil {
+			return storedKey(t.Rel, sparse), nil
+		}
+		leaf, err := router.route(sparse)
+		if err != nil {
+			return "", err
+		}
+		return storedKey(leaf.Rel, toLeaf(leaf, sparse)), nil
+	}
+}
