@@ -300,6 +300,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	}
 	if err == nil {
 		collator{k}.noteColumn(c)
+		domainFinder{k}.noteOuter(e, c)
 		k.mean(e, c)
 		k.b.env.Meanings.source(e, c)
 	}

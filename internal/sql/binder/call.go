@@ -117,6 +117,7 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	}
 	if call.Func != nil {
 		k.b.env.Meanings.resolve(f, call, args)
+		domainFinder{k}.noteResult(f, call, args)
 	}
 	if x, err := (collator{k}).caseCall(call.Func, args); x != nil || err != nil {
 		return x, err

@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -14,7 +15,7 @@ import (
 // domainFinder recovers the domains of values, whose types in a plan are the domains' base types.
 type domainFinder struct{ k *block }
 
-// of returns the domain of an expression that has been bound, or 0.
+// of returns the domain of an expression that has been bound, or its DomainArray, or 0.
 func (f domainFinder) of(e sql.Expr) types.OID {
 	switch e := e.(type) {
 	case *sql.Cast:
@@ -25,7 +26,7 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		if c, err := f.k.scope.find(e.Parts); err == nil && c != nil {
 			return f.ofColumn(c.from)
 		}
-		return f.variable(e).Domain
+		return cmp.Or(f.k.b.domains[e], f.variable(e).Domain)
 	case *sql.Param:
 		return f.variable(e).Domain
 	case *sql.Collate:
@@ -44,7 +45,15 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		if e.Over != nil && len(e.Name) == 1 && slices.Contains(neighbourFuncs, e.Name[0]) && len(e.Args) > 0 && len(e.Args) < 3 {
 			return f.of(e.Args[0])
 		}
-		return f.k.b.domains[e]
+		return cmp.Or(f.k.b.domains[e], f.ofAggregate(e))
+	case *sql.ArrayExpr:
+		if len(e.Elems) > 0 {
+			return DomainArray(f.common(e.Elems))
+		}
+	case *sql.Subscript:
+		return f.ofSubscript(e)
+	case *sql.Op:
+		return f.ofConcatenation(e)
 	case *sql.Field, *sql.Subquery:
 		return f.k.b.domains[e]
 	}
@@ -100,6 +109,13 @@ func (f domainFinder) rowRelation(e sql.Expr, x ir.Expr) *catalog.Relation {
 		}
 	}
 	return nil
+}
+
+// noteOuter records the domain of a column if it belongs to an enclosing query, where the block's scope does not find it.
+func (f domainFinder) noteOuter(e *sql.ColumnRef, c *scopeCol) {
+	if _, outer := c.expr.(*ir.Outer); outer {
+		f.note(e, f.ofColumn(c.from))
+	}
 }
 
 // noteField records the domain of a row's field.

@@ -26,6 +26,9 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 		if err != nil {
 			return nil, nil, errorAt(err, sql.At(f.Pos()))
 		}
+		if len(cols) == 1 && cols[0].Domain == 0 && cols[0].Type.OID == x.Type().OID {
+			cols[0].Domain = domainFinder{k}.of(f)
+		}
 		k.b.env.Meanings.tracing().function(t, len(scan.Funcs), x, cols)
 		if scan.Alias == "" {
 			scan.Alias = name

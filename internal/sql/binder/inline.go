@@ -65,8 +65,9 @@ func inlinableBody(b *binder, call *ir.Call) *sql.Select {
 	switch {
 	case r.Language != "sql", r.Definer, len(r.Settings) > 0, b.env.Meanings != nil, b.env.Defines && r.SetOf,
 		len(b.inlining) >= inlineDepth, b.inlined >= inlineBudget, slices.Contains(b.inlining, r.OID),
-		r.Result.Type.OID == types.VoidOID, r.Result.Domain != 0,
-		slices.ContainsFunc(r.Params, func(p catalog.Parameter) bool { return p.Domain != 0 || types.IsRow(p.Type.OID) }),
+		r.Result.Type.OID == types.VoidOID, r.Returns.Domain != 0,
+		slices.ContainsFunc(r.Types, func(t catalog.TypeRef) bool { return t.Domain != 0 }),
+		slices.ContainsFunc(r.Params, func(p catalog.Parameter) bool { return types.IsRow(p.Type.OID) }),
 		slices.ContainsFunc(call.Args, func(x ir.Expr) bool { return ir.Immovable(x) || isPlaceholder(x) }):
 		return nil
 	}

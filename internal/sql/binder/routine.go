@@ -147,12 +147,18 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	}
 	r.Pinned = pinned
 	k.b.env.Meanings.resolve(f, call, args)
+	var domains polymorphicDomains
+	if !k.b.env.Checked && (!k.b.env.Kept || k.b.viewed > 0) { // fragments, indexes and generated columns have base types
+		domains = domainFinder{k}.polymorphic(call, written, args)
+		domainFinder{k}.note(f, domains.of(r.Result.Type.OID))
+	}
 	if args, err = routineArgs(k, call, args); err != nil {
 		return nil, err
 	}
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
+	domains.apply(r)
 	if err := (collator{k}).passTo(r, args); err != nil {
 		return nil, err
 	}

@@ -333,6 +333,9 @@ func (k *block) target(t sql.Target) (target, error) {
 		if from.Fields == nil {
 			from.Fields = collator{k}.collated(rowFields(c.expr), c.expr)
 		}
+		if from.Type.OID == 0 && from.Domain == 0 {
+			from.Domain = domainFinder{k}.of(ref)
+		}
 		if isCollatable(c.expr.Type()) && from.Type.OID == 0 { // a variable
 			from.Collation = collator{k}.of(c.expr).column()
 		}

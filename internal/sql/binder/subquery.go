@@ -167,6 +167,8 @@ func (k *block) subquery(e *sql.Subquery) (ir.Expr, error) {
 	}
 	if finder := (domainFinder{k}); s.Kind == ir.ScalarPlan {
 		finder.note(e, finder.ofColumn(cols[0]))
+	} else if s.Kind == ir.ArrayPlan {
+		finder.note(e, DomainArray(finder.ofColumn(cols[0])))
 	}
 	collator{k}.noteColumn(&scopeCol{expr: s, from: cols[0]})
 	return s, nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/extension"
@@ -167,6 +168,9 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 		return d.OID, true
 	}
 	parts[len(parts)-1] = bare
+	if d, ok := l.view.cat.Domain(l.session.SearchPath(), parts); ok {
+		return binder.DomainArray(d.OID), true
+	}
 	r, err := l.view.cat.Resolve(l.session.SearchPath(), parts)
 	if oid, ok := absentTypes[bare]; ok && err != nil && !isArray && (len(parts) == 1 || parts[0] == "pg_catalog") {
 		return oid, true
@@ -316,6 +320,12 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 			name += "[]"
 		}
 		return name, true
+	}
+	if element := binder.DomainElement(oid); element != 0 {
+		if _, ok := l.view.cat.DomainByOID(element); ok {
+			name, _ := l.typeName(element)
+			return name + "[]", true
+		}
 	}
 	if d, ok := l.view.cat.DomainByOID(oid); ok {
 		if l.domainVisible(d) {

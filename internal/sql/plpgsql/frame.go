@@ -127,9 +127,12 @@ func (f *frame) pass(args []types.Value) error {
 			continue
 		}
 		if r.Params[i].Input() {
+			v := &f.vars[d.index]
+			v.typ.Domain = r.Params[i].Domain // an argument that gives a polymorphic parameter its domain is not checked again
 			if err := f.set(d, args[0], r.Types[i].Type); err != nil {
 				return err
 			}
+			v.typ.Domain = r.Types[i].Domain
 		}
 		args = args[1:]
 	}
@@ -185,7 +188,7 @@ func (f *frame) asResult(v types.Value, typ types.Type) (types.Value, error) {
 	switch {
 	case f.firing == nil && !types.IsRow(r.Returns.Type.OID):
 		v, err := f.convert(v, typ, r.Returns.Type)
-		if err != nil {
+		if err != nil || v.IsNull() && r.Result.Domain == 0 { // a polymorphic function may hand on the NULL of an outer join
 			return v, err
 		}
 		return v, f.checkDomain(v, r.Returns)

@@ -192,9 +192,9 @@ const (
 
 // guard is the type that a variable had when the statement was planned.
 type guard struct {
-	variable int
-	typ      types.OID
-	shape    *shape
+	variable    int
+	typ, domain types.OID
+	shape       *shape
 }
 
 // Variable returns what a name means, or nil.
@@ -312,7 +312,7 @@ func (b *Bindings) Borrow() []types.Value {
 func (b *Bindings) use(index int) *variable {
 	v := &b.frame.vars[index]
 	if !slices.ContainsFunc(b.guards, func(g guard) bool { return g.variable == index }) {
-		b.guards = append(b.guards, guard{index, v.typ.Type.OID, v.shape})
+		b.guards = append(b.guards, guard{index, v.typ.Type.OID, v.typ.Domain, v.shape})
 	}
 	return v
 }
@@ -329,7 +329,7 @@ func (b *Bindings) param(variable, field int) int {
 // fits reports whether the variables of a frame have the types that the statement was planned for.
 func (b *Bindings) fits(f *frame) bool {
 	for _, g := range b.guards {
-		if v := &f.vars[g.variable]; v.typ.Type.OID != g.typ || !v.shape.equal(g.shape) {
+		if v := &f.vars[g.variable]; v.typ.Type.OID != g.typ || v.typ.Domain != g.domain || !v.shape.equal(g.shape) {
 			return false
 		}
 	}
