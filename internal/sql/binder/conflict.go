@@ -47,7 +47,7 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*ir.OnConflict, error
 	if err != nil {
 		return nil, err
 	}
-	if out.Set, err = k.assignments(set, rel); err != nil {
+	if out.Set, err = k.assignments(set, rel, regenerateAll); err != nil {
 		return nil, err
 	}
 	for _, a := range out.Set {

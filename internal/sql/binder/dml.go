@@ -199,7 +199,7 @@ func (k *block) update(s *sql.Update) (ir.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := k.updating(w, source, s.Set)
+	n, err := k.updating(w, source, s.Set, regenerationOf(k.b.env, w.rel))
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (k *block) update(s *sql.Update) (ir.Node, error) {
 }
 
 // updating binds SET, and what else a new version of a row has to pass.
-func (k *block) updating(w *written, source ir.Node, list []sql.Assign) (*ir.Update, error) {
+func (k *block) updating(w *written, source ir.Node, list []sql.Assign, which regeneration) (*ir.Update, error) {
 	rel := w.rel
 	set, err := w.assignments(list)
 	if err != nil {
@@ -216,7 +216,7 @@ func (k *block) updating(w *written, source ir.Node, list []sql.Assign) (*ir.Upd
 	}
 	n := &ir.Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill, Partitions: w.partitions}
 	k.clause = clauseSet
-	if n.Set, err = k.assignments(set, rel); err != nil {
+	if n.Set, err = k.assignments(set, rel, which); err != nil {
 		return nil, err
 	}
 	for _, a := range n.Set {
@@ -276,7 +276,7 @@ func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) 
 type valueFunc func(c *catalog.Column, typ types.Type) (ir.Expr, error)
 
 // assignments binds SET.
-func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]ir.Assign, error) {
+func (k *block) assignments(list []sql.Assign, rel *catalog.Relation, which regeneration) ([]ir.Assign, error) {
 	var out []ir.Assign
 	placed := make(map[int]bool)
 	add := func(name string, place sql.Expr, at sql.At, value valueFunc) error {
@@ -317,7 +317,7 @@ func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]ir.Assi
 			}
 		}
 	}
-	return k.regenerate(out, rel)
+	return k.regenerate(out, rel, which)
 }
 
 // assignValues gives for each column of assignment number at how its value is bound.
@@ -440,9 +440,26 @@ func (k *block) assignQuery(e *sql.Subquery, at, width int) ([]valueFunc, error)
 	return out, nil
 }
 
+// regeneration says which generated columns an update computes again. That shows only where a user's function is not
+// as immutable as it is declared, so other columns are always computed.
+type regeneration byte
+
+const (
+	regenerateAll      regeneration = iota // as PostgreSQL 15 does in MERGE and ON CONFLICT
+	regenerateAffected                     // those that read an assigned column
+)
+
+// regenerationOf returns the regeneration of an UPDATE. A router assigns DEFAULT to the further columns that it wants computed.
+func regenerationOf(env Env, rel *catalog.Relation) regeneration {
+	if !env.Checked && hasBeforeUpdate(rel) {
+		return regenerateAll
+	}
+	return regenerateAffected
+}
+
 // regenerate adds generated columns to the assignments, computed from the new row; SET … =
 // DEFAULT says no more of them.
-func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation) ([]ir.Assign, error) {
+func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation, which regeneration) ([]ir.Assign, error) {
 	written := set
 	set = slices.DeleteFunc(slices.Clone(set), func(a ir.Assign) bool {
 		return rel.Columns[a.Attr].Generated != 0 && !k.b.env.isSent(&rel.Columns[a.Attr], a.Expr)
@@ -452,10 +469,18 @@ func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation) ([]ir.Assign,
 		if c.Generated == 0 || c.Dropped || k.b.env.Backfill && !k.b.env.Checked && !assigns(written, c.Num) {
 			continue
 		}
-		// As in PostgreSQL, an update of other columns keeps the value of an earlier session.
 		sent := k.b.env.Catalog.FollowsSession(c)
-		if sent && written != nil && (assigns(set, c.Num) || !assigns(written, c.Num) && !readsAssigned(c.DefaultExpr(), rel, written)) {
+		if assigns(set, c.Num) { // a router has sent it
 			continue
+		}
+		if which == regenerateAffected && callsQualified(c.DefaultExpr()) && !readsAssigned(c.DefaultExpr(), rel, written) {
+			if !assigns(written, c.Num) {
+				continue
+			}
+			if sent && !k.b.env.Checked && !k.b.env.Backfill { // a client's DEFAULT changes nothing
+				set = slices.Insert(set, 0, ir.Assign{Attr: i, Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}})
+				continue
+			}
 		}
 		x, err := k.generated(rel, c)
 		if err != nil {

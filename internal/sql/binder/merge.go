@@ -184,7 +184,7 @@ func (m *merging) branch(i int) (ir.Node, error) {
 	case "update":
 		m.w.need.add("w")
 		m.within(when, clauseSet)
-		n, err := k.updating(m.w, rows, when.Set)
+		n, err := k.updating(m.w, rows, when.Set, regenerateAll)
 		if n != nil {
 			n.Once = true
 		}

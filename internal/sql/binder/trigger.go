@@ -45,7 +45,7 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 		return nil, nil
 	}
 	if len(out.BeforeRow) > 0 && event != catalog.TriggerDelete {
-		out.Generated, err = b.topBlock().regenerate(nil, rel)
+		out.Generated, err = b.topBlock().regenerate(nil, rel, regenerateAll)
 	}
 	return out, err
 }
@@ -56,12 +56,17 @@ func setsAny(rel *catalog.Relation, set []ir.Assign, columns []int16) bool {
 	named := func(attr int) bool {
 		return slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == attr && !a.Generated })
 	}
-	amended := slices.ContainsFunc(rel.Triggers, func(t catalog.Trigger) bool {
-		return t.Type.Has(catalog.TriggerRow) && t.Type.Has(catalog.TriggerBefore) && t.Type.Has(catalog.TriggerUpdate)
-	})
+	amended := hasBeforeUpdate(rel)
 	return len(columns) == 0 || slices.ContainsFunc(set, func(a ir.Assign) bool {
 		return slices.Contains(columns, rel.Columns[a.Attr].Num) &&
 			(!a.Generated || amended || slices.ContainsFunc(slices.Collect(maps.Keys(ir.ColumnsOf(a.Expr))), named))
+	})
+}
+
+// hasBeforeUpdate reports whether a table has a BEFORE UPDATE trigger for rows, whether or not that fires.
+func hasBeforeUpdate(rel *catalog.Relation) bool {
+	return slices.ContainsFunc(rel.Triggers, func(t catalog.Trigger) bool {
+		return t.Type.Has(catalog.TriggerRow) && t.Type.Has(catalog.TriggerBefore) && t.Type.Has(catalog.TriggerUpdate)
 	})
 }
 
