@@ -204,6 +204,7 @@ func (k *block) update(s *sql.Update) (ir.Node, error) {
 		return nil, err
 	}
 	n.Returning, n.Columns = returning, columns
+	n.Source = inSourceOrder(k.b.env.Catalog, n)
 	return n, w.security.completeUpdate(n)
 }
 
@@ -253,6 +254,7 @@ func (k *block) delete(s *sql.Delete) (ir.Node, error) {
 	if n.Returning, n.Columns, err = k.returning(s.Returning); err != nil {
 		return nil, err
 	}
+	n.Source = inSourceOrder(k.b.env.Catalog, n)
 	return n, w.security.completeDelete()
 }
 

@@ -73,6 +73,8 @@ func (k *block) merge(s *sql.Merge) (ir.Node, error) {
 		for _, part := range n.Parts {
 			n.Branches = append(n.Branches, int64(slices.Index(written, part)+1))
 		}
+	} else if isSorted(m.sourceRows()) && slices.ContainsFunc(n.Parts, func(part ir.Node) bool { return observesOrder(k.b.env.Catalog, part) }) {
+		m.keepSourceOrder()
 	}
 	return &ir.With{CTEs: []*ir.CTE{m.rows}, Body: n}, nil
 }

@@ -3,18 +3,19 @@ package binder
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/types"
 )
 
 // orderShows reports whether the branches must take turns in the order of the source's rows, which costs a request to the
 // shards for each turn. Row triggers can tell that order. So can unique keys and sequences, but PostgreSQL promises an
-// order to those only for a sorted source.
+// order to those only for a sorted source or a list.
 func (m *merging) orderShows(parts []ir.Node) bool {
-	observers, inserts, freesKey := 0, 0, false
+	observers, inserts, drawers, freesKey := 0, 0, 0, false
 	for _, part := range parts {
+		if DrawsNumbers(part) {
+			drawers++
+		}
 		for _, t := range ir.TriggersOf(part) {
 			if t.Nests && len(t.BeforeRow) > 0 { // it may read what other branches write
 				return len(parts) > 1
@@ -32,9 +33,9 @@ func (m *merging) orderShows(parts []ir.Node) bool {
 			freesKey = true
 		}
 	}
-	source, _ := m.s.Source.(*sql.Derived)
-	sorted := source != nil && len(source.Query.OrderBy) > 0
-	return len(parts) > 1 && (observers > 1 || m.partitionsObserve() || sorted && (freesKey || inserts > 1))
+	sorted := isSorted(m.sourceRows())
+	return len(parts) > 1 && (observers > 1 || partitionsObserve(m.k.b.env.Catalog, m.w.rel) ||
+		sorted && (freesKey || inserts > 1) || drawers > 1 && (sorted || isList(m.sourceRows())))
 }
 
 // drawsNumbers reports whether a trigger's function may call nextval.
@@ -45,15 +46,24 @@ func (m *merging) drawsNumbers(t ir.Trigger) bool {
 }
 
 // partitionsObserve reports whether a partition has a row trigger that does more than compute. Those are bound only when a row needs them.
-func (m *merging) partitionsObserve() bool {
-	cat := m.k.b.env.Catalog
-	observes := func(t catalog.Trigger) bool {
-		f, ok := cat.FunctionByOID(t.Function)
-		return ok && t.Type.Has(catalog.TriggerRow) && (!cat.SelfContained(f) || slices.Contains(f.Calls, "nextval"))
-	}
-	return m.w.rel.Partitioned() && slices.ContainsFunc(cat.Descendants(m.w.rel), func(r *catalog.Relation) bool {
-		return slices.ContainsFunc(r.Triggers, observes)
+func partitionsObserve(cat *catalog.Catalog, rel *catalog.Relation) bool {
+	return rel.Partitioned() && slices.ContainsFunc(cat.Descendants(rel), func(r *catalog.Relation) bool {
+		return slices.ContainsFunc(r.Triggers, func(t catalog.Trigger) bool { return triggerObserves(cat, t) })
 	})
+}
+
+// sourceRows returns the rows of USING.
+func (m *merging) sourceRows() ir.Node { return m.joined.Input.(*ir.Join).Left }
+
+// isList reports whether a FROM item is VALUES or a function, whose rows come in a known order.
+func isList(n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Values, *ir.FuncScan:
+		return true
+	case *ir.Project:
+		return isList(n.Input)
+	}
+	return false
 }
 
 func assignsUniqueKey(rel *catalog.Relation, set []ir.Assign) bool {
@@ -66,12 +76,8 @@ func assignsUniqueKey(rel *catalog.Relation, set []ir.Assign) bool {
 // keepSourceOrder numbers the rows of the source, and sorts the joined rows by that number.
 func (m *merging) keepSourceOrder() {
 	join := m.joined.Input.(*ir.Join)
-	width, number := len(join.Left.Cols()), ir.Col{Name: "row_number", Type: types.T(types.Int8OID)}
-	numbered := &ir.WindowAgg{
-		Input:   m.inStoredOrder(join.Left),
-		Funcs:   []ir.WindowCall{{Name: number.Name, Typ: number.Type}},
-		Columns: append(slices.Clone(join.Left.Cols()), number),
-	}
+	width, numbered := len(join.Left.Cols()), withRowNumbers(m.inStoredOrder(join.Left))
+	number := numbered.Columns[width]
 	place := func(i int) int {
 		if i >= width {
 			return i + 1

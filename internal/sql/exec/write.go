@@ -156,6 +156,7 @@ type writer struct {
 	action    string // "updated" or "deleted", for messages
 	strength  string // of the lock that lockFirst takes
 	single    bool   // each row is written before the next is looked at
+	ordered   bool   // see showsOrder
 	merges    bool   // for MERGE, which may not change a row twice
 
 	leaves    *leafWriters   // of a partitioned table
@@ -180,6 +181,7 @@ func (env *Env) openChange(n ir.Node) (Rows, error) {
 		return nil, err
 	}
 	out := newReturner(env, returning, w.returning)
+	w.ordered = showsOrder(n)
 	return &deferred{inputs: []Rows{in}, start: func(ctx context.Context) (Rows, error) {
 		rows := env.run.ledger.newSpool()
 		once := w.once(env)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -130,9 +131,9 @@ func (w *writer) checkUnchanged(row types.Row) error {
 }
 
 // inOrder returns the locked rows in the order in which they are changed. Whether a trigger overtakes the statement depends
-// on it, so the rows of shards are sorted by their key, as one node stores them.
+// on it, as do the numbers that it draws and the order of AFTER triggers, so the rows of shards are sorted by their key, as one node stores them.
 func (w *writer) inOrder(env *Env, rows Rows) (Rows, error) {
-	if !w.single || w.total < 2 || env.run.merging != nil || env.Nested == nil || w.table.Kind != catalog.KindTable || !hasOrderOfShards(w.source) {
+	if shows := w.ordered || w.single && env.Nested != nil; !shows || w.total < 2 || env.run.merging != nil || w.table.Kind != catalog.KindTable || !hasOrderOfShards(w.source) {
 		return rows, nil
 	}
 	n, columns := &ir.Sort{Input: w.source}, w.source.Cols()
@@ -150,6 +151,11 @@ func (w *writer) inOrder(env *Env, rows Rows) (Rows, error) {
 	return &deferred{inputs: []Rows{rows}, also: all.close, start: func(ctx context.Context) (Rows, error) {
 		return env.sortRows(ctx, n, all, &cursor{rows: rows})
 	}}, nil
+}
+
+// showsOrder reports whether sequences or AFTER triggers can tell the order of a node's rows.
+func showsOrder(n ir.Node) bool {
+	return binder.DrawsNumbers(n) || slices.ContainsFunc(ir.TriggersOf(n), func(t *ir.Triggers) bool { return len(t.AfterRow) > 0 })
 }
 
 // storedOrder returns the columns by which a table, or each of its partitions, orders its rows.
