@@ -165,5 +165,5 @@ func (s *Session) currentRow(name string, table *sql.Table) (types.Value, error)
 	case row == nil:
 		return types.Null, types.Errorf("24000", "cursor \"%s\" is not positioned on a row", name)
 	}
-	return row[len(row)-len(po.cursor.rowIDs)+at], nil
+	return po.locks.follow(rel.OID, row[len(row)-len(po.cursor.rowIDs)+at]), nil
 }

@@ -28,8 +28,16 @@ type lockedRows struct {
 	last    int        // number of the newest change that stands, or above
 	undone  []undoSpan // ascending
 
+	current [][]keyVersion // by target: the keys that the row fetched last has had, the present one last
+
 	read    int64
 	skipped bool
+}
+
+// keyVersion is a row's key since the change with a number. The key is empty once the row is gone.
+type keyVersion struct {
+	key    string
+	number int
 }
 
 // undoSpan is the numbers of changes that have been rolled back: those above mark, up to last.
@@ -74,6 +82,7 @@ func observeLocked(ctx context.Context, q *plan.Query, env *exec.Env, gate *admi
 	for _, t := range keys.Targets {
 		l.keyOf = append(l.keyOf, exec.LockedKey(context.WithoutCancel(ctx), t, env))
 	}
+	l.current = make([][]keyVersion, len(keys.Targets))
 	l.writers.Observe(l)
 	return l, nil
 }
@@ -82,7 +91,12 @@ func observeLocked(ctx context.Context, q *plan.Query, env *exec.Env, gate *admi
 func (l *lockedRows) Targets() []ir.LockTarget { return l.keys.Targets }
 
 // Changed implements exec.Observer.
-func (l *lockedRows) Changed(key string, number int) error {
+func (l *lockedRows) Changed(key, next string, number int) error {
+	for i, versions := range l.current {
+		if next != key && len(versions) > 0 && versions[len(versions)-1].key == key {
+			l.current[i] = append(versions, keyVersion{next, number})
+		}
+	}
 	if known, err := l.has(key); known || err != nil { // a rollback undoes the earlier change last
 		return err
 	}
@@ -95,6 +109,9 @@ func (l *lockedRows) Changed(key string, number int) error {
 
 // Undo implements exec.Observer.
 func (l *lockedRows) Undo(mark int) {
+	for i, versions := range l.current {
+		l.current[i] = slices.DeleteFunc(versions, func(v keyVersion) bool { return v.number > mark })
+	}
 	if l.last <= mark {
 		return
 	}
@@ -121,17 +138,28 @@ func (l *lockedRows) Fetch(row types.Row) (_ types.Row, ok bool, err error) {
 	if l.read++; l.read == 1 && l.keys.Offset && l.last > 0 {
 		return nil, false, errShifted("OFFSET")
 	}
-	for i := 0; l.last > 0 && i < len(l.keyOf); i++ {
-		key, err := l.keyOf[i](row)
+	for i, keyOf := range l.keyOf {
+		key, err := keyOf(row)
 		if err != nil {
 			return nil, false, err
 		}
+		l.current[i] = append(l.current[i][:0], keyVersion{key: key})
 		if changed, err := l.has(key); changed || err != nil {
 			l.skipped = true
 			return nil, false, err
 		}
 	}
 	return row[:l.keys.Shown:l.keys.Shown], true, nil
+}
+
+// follow returns the present ctid of a table's row that was fetched last, which had id then. l may be nil.
+func (l *lockedRows) follow(table types.OID, id types.Value) types.Value {
+	for i := 0; l != nil && i < len(l.current); i++ {
+		if versions := l.current[i]; l.keys.Targets[i].Rel.OID == table && len(versions) > 1 && types.Compare(exec.RowID(versions[0].key), id) == 0 {
+			return exec.RowID(versions[len(versions)-1].key)
+		}
+	}
+	return id
 }
 
 // End reports that the query has no more rows. It fails if PostgreSQL would have returned further rows in place of the skipped ones.

@@ -242,7 +242,7 @@ func (env *Env) conflict(n *ir.Insert) (Conflict, *updates, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row), env.Writers.changed(upserter, existing)); err != nil {
+		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row), env.Writers.changed(upserter, existing, row)); err != nil {
 			return nil, err
 		}
 		env.countChanges(n.Rel, o.Set, []Change{{Old: existing, New: row}})

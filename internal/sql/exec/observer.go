@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -12,8 +13,9 @@ import (
 type Observer interface {
 	// Targets returns the tables.
 	Targets() []ir.LockTarget
-	// Changed takes a row's key, as LockedKey returns it, and the number of the change. Numbers increase.
-	Changed(key string, number int) error
+	// Changed takes a row's key, as LockedKey returns it, and the number of the change. Numbers increase. next is the
+	// key afterwards, or empty if the row has been deleted or has left its partition.
+	Changed(key, next string, number int) error
 	// Undo reports that the changes with a number above mark have been rolled back.
 	Undo(mark int)
 }
@@ -30,7 +32,7 @@ func (ws *Writers) Dismiss(o Observer) {
 func (ws *Writers) DismissAll() { ws.observers = nil }
 
 // notify reports a row that w has changed to the observers of its table.
-func (ws *Writers) notify(w *writer, old types.Row) error {
+func (ws *Writers) notify(w *writer, old, fresh types.Row) error {
 	for _, o := range ws.observers {
 		if !slices.ContainsFunc(o.Targets(), func(t ir.LockTarget) bool { return mayShareRows(t.Rel, w.table) }) {
 			continue
@@ -39,8 +41,17 @@ func (ws *Writers) notify(w *writer, old types.Row) error {
 		if err != nil {
 			return err
 		}
+		var next string
+		if fresh != nil {
+			if next, err = w.keyOf(fresh); err != nil {
+				return err
+			}
+		}
+		if !strings.HasPrefix(next, key[:tableKeyBytes]) {
+			next = ""
+		}
 		ws.changes++
-		if err := o.Changed(key, ws.changes); err != nil {
+		if err := o.Changed(key, next, ws.changes); err != nil {
 			return err
 		}
 	}
@@ -67,4 +78,15 @@ func LockedKey(ctx context.Context, t ir.LockTarget, env *Env) func(types.Row) (
 		}
 		return storedKey(leaf.Rel, toLeaf(leaf, sparse)), nil
 	}
+}
+
+// tableKeyBytes is the length of the table's OID, with which a row's key begins.
+const tableKeyBytes = 4
+
+// RowID returns the ctid of the row with a key, and NULL for the empty key.
+func RowID(key string) types.Value {
+	if key == "" {
+		return types.Null
+	}
+	return types.Bytes([]byte(key[tableKeyBytes:]))
 }

@@ -371,7 +371,7 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 		if !done[i] {
 			continue
 		}
-		if err := cmp.Or(env.Writers.changed(&w, row), w.watch.changed(changes[i].Old, changes[i].New)); err != nil {
+		if err := cmp.Or(env.Writers.changed(&w, row, changes[i].New), w.watch.changed(changes[i].Old, changes[i].New)); err != nil {
 			return err
 		}
 		if w.action == "updated" && changes[i].New == nil { // it has left its partition, and a trigger kept it from the next

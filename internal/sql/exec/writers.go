@@ -66,7 +66,7 @@ func (ws *Writers) enter(w *writer) (leave func()) {
 }
 
 // changed reports a row that w has changed to the statements around it, and to the observers.
-func (ws *Writers) changed(w *writer, old types.Row) error {
+func (ws *Writers) changed(w *writer, old, fresh types.Row) error {
 	if ws == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (ws *Writers) changed(w *writer, old types.Row) error {
 			outer.overtaken[key] = ws.changes
 		}
 	}
-	return ws.notify(w, old)
+	return ws.notify(w, old, fresh)
 }
 
 // mayShareRows reports whether two tables are the same, or may be in the same tree of partitions.
