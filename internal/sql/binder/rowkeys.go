@@ -43,6 +43,8 @@ func (x keyExposer) expose(n ir.Node) (ir.Node, []*ir.Lock) {
 		body, locks := x.expose(n.Body)
 		with.Body = body
 		return &with, locks
+	case *ir.CTEScan:
+		return x.exposeCTE(n)
 	case *ir.Project:
 		return liftOverProject(n, x.expose)
 	case *ir.Join:
@@ -61,6 +63,21 @@ func (x keyExposer) expose(n ir.Node) (ir.Node, []*ir.Lock) {
 		x.noteLimit(limit)
 	}
 	return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), locks
+}
+
+// exposeCTE widens a query of WITH in place, if the scan is its only reader.
+func (x keyExposer) exposeCTE(n *ir.CTEScan) (ir.Node, []*ir.Lock) {
+	cte := n.CTE
+	if cte.Recursive != nil || ir.CTENotesOf(cte).Readers != 1 {
+		return n, nil
+	}
+	wider, locks := x.expose(cte.Plan)
+	if locks == nil {
+		return n, nil
+	}
+	scan, added := *n, wider.Cols()[len(cte.Columns):]
+	cte.Plan, cte.Columns, scan.Columns = wider, slices.Concat(cte.Columns, added), slices.Concat(n.Columns, added)
+	return &scan, locks
 }
 
 func (x keyExposer) noteLimit(l *ir.Limit) {

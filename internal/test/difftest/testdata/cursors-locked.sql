@@ -54,6 +54,8 @@ DECLARE whole CURSOR FOR SELECT task.id, name FROM task JOIN team ON team.id = t
 DECLARE part CURSOR FOR SELECT task.id, name FROM task JOIN team ON team.id = task.team ORDER BY 1 FOR UPDATE OF task;
 DECLARE viewed CURSOR FOR SELECT * FROM assigned ORDER BY id FOR UPDATE;
 DECLARE nested CURSOR FOR SELECT id + 1 FROM (SELECT id FROM task ORDER BY id FOR UPDATE) s;
+DECLARE named CURSOR FOR WITH s (k) AS (SELECT id + 1 FROM task ORDER BY id LIMIT 20 FOR UPDATE SKIP LOCKED) SELECT * FROM s;
+DECLARE bare CURSOR FOR SELECT 1 FOR UPDATE;
 FETCH whole;
 UPDATE team SET name = 'new' WHERE CURRENT OF whole;
 DELETE FROM task WHERE id < 4;
@@ -61,6 +63,8 @@ FETCH ALL FROM whole;
 FETCH ALL FROM part;
 FETCH ALL FROM viewed;
 FETCH ALL FROM nested;
+FETCH ALL FROM named;
+FETCH ALL FROM bare;
 ROLLBACK;
 
 -- Partitions, tables without a key, and temporary tables.
@@ -147,3 +151,8 @@ SELECT visit('SELECT id FROM item WHERE id < 20 ORDER BY id');
 DO $$ DECLARE k int; ids int[]; BEGIN FOR k IN SELECT id FROM item WHERE id < 9 ORDER BY id FOR UPDATE LOOP
   ids := ids || k; UPDATE item SET n = 0 WHERE id = k + 1; IF k = 3 THEN COMMIT; END IF; END LOOP; INSERT INTO seen VALUES (ids); END $$;
 TABLE seen;
+CREATE FUNCTION above(low int, most int) RETURNS SETOF int LANGUAGE plpgsql AS $$ DECLARE k int; BEGIN
+  FOR k IN SELECT n FROM log WHERE n > low ORDER BY n LIMIT most FOR UPDATE LOOP RETURN NEXT k; DELETE FROM log WHERE n = k + 1; END LOOP; END $$;
+INSERT INTO log SELECT i FROM generate_series(8, 17) i;
+SELECT array_agg(k) FROM above(4, 100) k;
+SELECT array_agg(k) FROM above(0, NULL) k;
