@@ -119,16 +119,21 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 		k.b.env.Meanings.resolve(f, call, args)
 		domainFinder{k}.noteResult(f, call, args)
 	}
-	if x, err := (collator{k}).caseCall(call.Func, args); x != nil || err != nil {
-		return x, err
-	}
-	if x, err := (collator{k}).matchCall(call, args); x != nil || err != nil {
-		return x, err
-	}
-	if x, err := (collator{k}).call(call, args); x != nil || err != nil {
+	if x, err := (collator{k}).builtinCall(call, args); x != nil || err != nil {
 		return x, err
 	}
 	return k.resolved(call, args)
+}
+
+// builtinCall binds a call whose result depends on a collation, and returns nil for any other.
+func (c collator) builtinCall(call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
+	if x, err := c.caseCall(call.Func, args); x != nil || err != nil {
+		return x, err
+	}
+	if x, err := c.matchCall(call, args); x != nil || err != nil {
+		return x, err
+	}
+	return c.call(call, args)
 }
 
 // isVoidParam tells a parameter that was declared as void. It is no argument: JDBC sends
