@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/resource/throttle"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/recheck"
@@ -90,18 +91,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			if err := s.checkPruning(ctx, res); err != nil {
 				return nil, err
 			}
-			if replanned {
-				t.replans = 0
-			}
-			if t.fixed != 0 && t.draft == nil && cat.Version() == d.CatalogVersion {
-				t.snapshotCatalog = cat // shards serve the snapshot only with this catalog
-			}
-			if t.fixed != 0 {
-				t.node, t.shown = s.node, true
-			}
-			if t.begun = s.commit; t.begun == commitTwoPhasePipelined { // until the commit, which waits for the client to read its rows
-				t.r.watched.add(t.gid(), nil)
-			}
+			s.noteSuccess(cat, replanned)
 			return res, nil
 		}
 		s.closeStreams()
@@ -127,6 +117,24 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		if !env.Nested.Repeatable() && (d.Volatile || !d.ReadOnly) { // the session undoes what its routines did
 			return nil, session.Replan(tries.causeOfReplan(s, err))
 		}
+	}
+}
+
+// noteSuccess records in the transaction what an attempt that has succeeded fixes for the later statements and the
+// commit. cat and replanned are as they were when the attempt began.
+func (s *statement) noteSuccess(cat *catalog.Catalog, replanned bool) {
+	t := s.t
+	if replanned {
+		t.replans = 0
+	}
+	if t.fixed != 0 && t.draft == nil && cat.Version() == s.q.CatalogVersion {
+		t.snapshotCatalog = cat // shards serve the snapshot only with this catalog
+	}
+	if t.fixed != 0 {
+		t.node, t.shown = s.node, true
+	}
+	if t.begun = s.commit; t.begun == commitTwoPhasePipelined { // until the commit, which waits for the client to read its rows
+		t.r.watched.add(t.gid(), nil)
 	}
 }
 

@@ -169,6 +169,18 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 		tag, err := s.defineOnline(ctx, stmt)
 		return tag, positioned(err, po.statement.parsed, po.statement.text)
 	}
+	return transactionalDDL{s, po.statement}.run(ctx, stmt)
+}
+
+// transactionalDDL is a definition that runs within the session's transaction.
+type transactionalDDL struct {
+	s      *Session
+	source *prepared // for the positions of errors
+}
+
+// run changes the catalog, and then checks the keys that the change has added or affected.
+func (d transactionalDDL) run(ctx context.Context, stmt sql.Statement) (string, error) {
+	s := d.s
 	tx, err := s.begun(ctx)
 	if err != nil {
 		return "", err
@@ -179,10 +191,10 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	s.tx.ran, s.tx.ddl = true, true
 	env := s.execEnv(nil)
 	env.Log, env.Builtin.Ctx = &exec.KeyLog{}, ctx
-	tag, err = tx.DDL(ctx, stmt, env)
+	tag, err := tx.DDL(ctx, stmt, env)
 	tx.EndStatement(err)
 	if err != nil {
-		return "", positioned(err, po.statement.parsed, po.statement.text)
+		return "", positioned(err, d.source.parsed, d.source.text)
 	}
 	if err := (tableUsers{s}).dropInUse(); err != nil {
 		return "", err
