@@ -18,7 +18,7 @@ import (
 var sievedMax = threshold.Of("search.sievedMax", 1<<15, 2, 512)
 
 // sievedBytesMax bounds their keys, which are copies if they come from the store.
-const sievedBytesMax = 2 << 20
+var sievedBytesMax = threshold.Of("search.sievedBytesMax", 2<<20, 16, 4<<10)
 
 // preparedKeys iterates over the keys of a preparedStream, without the table's prefix.
 type preparedKeys struct {
