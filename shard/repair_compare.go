@@ -19,7 +19,8 @@ import (
 
 // The nodes of a shard are compared while they serve. A CHECKPOINT record makes each node keep the store's
 // state right after that record, which must be identical everywhere. The primary then computes a checksum of
-// each key range, and asks the other nodes for theirs.
+// each key range, and asks the other nodes for theirs. The state keeps deleted rows in the files, and no standby can tell
+// a pause of the comparison from its end. So the log says when it ends: by a second CHECKPOINT record, or by a new term.
 
 // checkpointState is the state of the store that a node keeps at a CHECKPOINT record, for comparison with
 // other nodes. The next CHECKPOINT replaces it.
@@ -28,28 +29,56 @@ type checkpointState struct {
 	users int  // checksums in progress
 	gone  bool // discarded: the last user closes it
 	used  time.Time
+
+	comparisons int // that this node leads, and that have not ended
 }
 
-// frozenKept is how long an unused checkpoint state is kept.
+// frozenKept is how long an unused checkpoint state is kept if the log lacks the end of its comparison.
 var frozenKept = threshold.Of("shard.frozenKept", 5*time.Minute, 20*time.Second, time.Minute)
 
-// frozenKeptFromErasure replaces frozenKept when the state may keep rows that are to be erased. A running comparison
-// pauses for less.
-const frozenKeptFromErasure = 20 * time.Second
+// comparisonEndWait bounds the wait for the record that ends a comparison.
+const comparisonEndWait = 5 * time.Second
 
-// Checkpoint logs a record at which all nodes of the shard keep their state for comparison, and returns the
-// LSN of that state.
-func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
+// Comparison is a state that all nodes of a shard keep.
+type Comparison struct {
+	At wal.LSN
+
+	s    *Shard
+	kept *checkpointState
+}
+
+// Checkpoint logs a record at which all nodes of the shard keep their state for comparison. The caller should End that.
+func (s *Shard) Checkpoint(ctx context.Context) (Comparison, error) {
 	_, err := s.pipeline.Log(ctx, wal.TypeCheckpoint, func(hlc.Timestamp) ([]byte, error) { return nil, nil })
 	if err != nil {
-		return 0, err
+		return Comparison{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.checkpoint == nil {
-		return 0, errNotKept()
+	kept := s.mu.checkpoint
+	if kept == nil {
+		return Comparison{}, errNotKept()
 	}
-	return s.mu.checkpoint.state.At().LSN, nil
+	kept.comparisons++
+	return Comparison{At: kept.state.At().LSN, s: s, kept: kept}, nil
+}
+
+// End has all nodes discard the state, unless another comparison shares it. It does so even if ctx has ended, and needs
+// protocol.Erasure.
+func (c Comparison) End(ctx context.Context) {
+	c.s.mu.Lock()
+	c.kept.comparisons--
+	last := c.kept.comparisons == 0
+	c.s.mu.Unlock()
+	if !last {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), comparisonEndWait)
+	defer cancel()
+	payload := binary.LittleEndian.AppendUint64(nil, uint64(c.At))
+	if _, err := c.s.pipeline.Log(ctx, wal.TypeCheckpoint, func(hlc.Timestamp) ([]byte, error) { return payload, nil }); err != nil {
+		c.s.logger.Info("the end of a comparison may not be logged", "err", err) // a new term or frozenKept ends it then
+	}
 }
 
 func errNotKept() *types.Error {
@@ -57,9 +86,18 @@ func errNotKept() *types.Error {
 		WithHint("Another comparison has begun, or the node was restarted: compare again.")
 }
 
-// keepCheckpoint keeps the store's current state as the checkpoint state, replacing any earlier one. mu must
-// be held.
-func (s *Shard) keepCheckpoint() error {
+// applyCheckpoint applies a CHECKPOINT record. An empty one keeps the store's current state as the checkpoint state,
+// replacing any earlier one. Any other discards the state at its LSN. mu must be held.
+func (s *Shard) applyCheckpoint(payload []byte) error {
+	if len(payload) > 0 {
+		if len(payload) < 8 {
+			return fmt.Errorf("a CHECKPOINT record has only %d bytes", len(payload))
+		}
+		if f := s.mu.checkpoint; f != nil && f.state.At().LSN == wal.LSN(binary.LittleEndian.Uint64(payload)) {
+			s.discardCheckpoint()
+		}
+		return nil
+	}
 	state, err := s.store().Freeze()
 	if err != nil {
 		return err
@@ -89,11 +127,11 @@ func (s *Shard) closeCheckpointIfUnused(f *checkpointState) {
 	}
 }
 
-// discardIdleCheckpoint discards the checkpoint state if nobody has used it for some time.
-func (s *Shard) discardIdleCheckpoint(idle time.Duration) {
+// discardIdleCheckpoint discards the checkpoint state if nobody has used it for frozenKept.
+func (s *Shard) discardIdleCheckpoint() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.mu.checkpoint; f != nil && f.users == 0 && time.Since(f.used) > idle {
+	if f := s.mu.checkpoint; f != nil && f.users == 0 && time.Since(f.used) > frozenKept {
 		s.discardCheckpoint()
 	}
 }

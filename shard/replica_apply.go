@@ -381,7 +381,7 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 		var b storage.Batch
 		TermStart{rec.Term, rec.LSN, rec.Payload}.put(&b)
 		if rec.Flags&wal.FlagLossy == 0 {
-			return change{effect: storage.Commit(ts, &b)}, nil
+			return change{effect: storage.Commit(ts, &b), after: func() error { s.discardCheckpoint(); return nil }}, nil
 		}
 		b.PutMeta([]byte(lossyMeta), binary.LittleEndian.AppendUint64(nil, rec.Time))
 		span := session.LostSpan{After: uint64(s.store().Visible()), Floor: rec.Time}
@@ -390,10 +390,11 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 			lost := append(slices.Clone(s.lostSpans()), span)
 			s.losses.Store(&lost)
 			s.mu.lossy = ts
+			s.discardCheckpoint()
 			return nil
 		}}, nil
 	case wal.TypeCheckpoint:
-		return change{effect: storage.Pass(ts), after: s.keepCheckpoint}, nil
+		return change{effect: storage.Pass(ts), after: func() error { return s.applyCheckpoint(rec.Payload) }}, nil
 	case wal.TypeSyncSet, wal.TypeHandover:
 		return change{effect: storage.Pass(ts)}, nil
 	}

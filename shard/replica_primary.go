@@ -158,7 +158,7 @@ func (s *Shard) runCollector() {
 		case <-s.ctx.Done():
 			return
 		}
-		s.discardIdleCheckpoint(frozenKept)
+		s.discardIdleCheckpoint()
 		s.forgetScans()
 		s.collector.round(s, false)
 		next.Reset(collectEvery)

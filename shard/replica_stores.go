@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -63,8 +64,7 @@ func (s *Stores) locate() (err error) {
 	all, err := fs.List(s.opts.Dir)
 	resumable := s.Progress().Snapshot != 0
 	for _, other := range all {
-		isStore := other == firstStore || strings.HasPrefix(other, firstStore+".")
-		if needed := other == s.name || resumable && other == s.next(); isStore && !needed {
+		if needed := other == s.name || resumable && other == s.next(); isStoreDir(other) && !needed {
 			err = errors.Join(err, fs.RemoveAll(s.dir(other)))
 		}
 	}
@@ -72,6 +72,20 @@ func (s *Stores) locate() (err error) {
 		return errors.Join(err, s.marker.Close())
 	}
 	return nil
+}
+
+func isStoreDir(name string) bool {
+	return name == firstStore || strings.HasPrefix(name, firstStore+".")
+}
+
+// hasCopies reports whether a base backup keeps files beside the store in use: a checkpoint to send, a store that is being
+// received, or the one that this has replaced.
+func (s *Stores) hasCopies() (bool, error) {
+	if sends, err := s.Checkpoints.Any(); sends || err != nil {
+		return sends, err
+	}
+	all, err := s.opts.FS.List(s.opts.Dir)
+	return len(slices.DeleteFunc(all, func(name string) bool { return !isStoreDir(name) })) > 1, err
 }
 
 func (s *Stores) open(name string) (*storage.Store, error) {

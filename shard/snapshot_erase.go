@@ -101,12 +101,16 @@ func erase(ctx context.Context, s *Shard, request shardproto.Erasure) (done shar
 	if err := e.awaitHorizon(ctx, needed); err != nil {
 		return done, err
 	}
-	s.discardIdleCheckpoint(frozenKeptFromErasure)
 	s.collector.round(s, false) // which also releases dropped branches, and purges retired prefixes
 	done.Horizon, err = e.rewrite(ctx)
 	if errors.Is(err, storage.ErrFilesInUse) {
-		e.keep("a running statement, an open cursor or a copy of the store", "Wait until it has ended")
-		err = nil
+		e.keep(e.reader(), "Wait until it has ended")
+	} else if err != nil {
+		return done, err
+	}
+	copied, err := s.Stores.hasCopies()
+	if copied {
+		e.keep("a base backup for a standby", "Wait until two minutes after its end, or an hour if it was interrupted or this node has restarted")
 	}
 	if done.Horizon < needed && len(e.keepers) == 0 {
 		e.keep("a change of primary", "Wait a minute")
@@ -119,6 +123,16 @@ func (e *erasure) keep(name, remedy string) {
 	if k := (shardproto.Keeper{Name: name, Remedy: remedy}); !slices.Contains(e.keepers, k) {
 		e.keepers = append(e.keepers, k)
 	}
+}
+
+// reader names what may keep former files of the store.
+func (e *erasure) reader() string {
+	e.s.mu.Lock()
+	defer e.s.mu.Unlock()
+	if e.s.mu.checkpoint != nil {
+		return "a comparison of the nodes (helios verify)"
+	}
+	return "a running statement, an open cursor or a copy of the store"
 }
 
 // addTable adds a table, the tables of its global indexes, and its shadow. It ignores one that does not exist.

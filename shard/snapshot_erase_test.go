@@ -114,8 +114,9 @@ func TestVacuumFullAfterComparison(t *testing.T) {
 		s := db.session()
 		s.run("CREATE TABLE v (k int PRIMARY KEY, body text); INSERT INTO v VALUES (1, '" + leaver + "')")
 		mustFlush(t, db)
-		_, err := db.Checkpoint(t.Context())
+		comparison, err := db.Checkpoint(t.Context())
 		succeed(t, err)
+		comparison.End(t.Context())
 		s.run("DELETE FROM v")
 		if got := db.keepers(t, "v"); got != "" || db.filesWithLeaver(t) != nil {
 			t.Errorf("%q keeps the rows in %v", got, db.filesWithLeaver(t))

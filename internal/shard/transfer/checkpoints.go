@@ -85,6 +85,15 @@ func (c *Checkpoints) Find(standby string, snapshot uint64) string {
 	return c.path(keyOf(standby), snapshot)
 }
 
+// Any reports whether there is a checkpoint on the disk.
+func (c *Checkpoints) Any() (bool, error) {
+	names, err := c.fs.List(c.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	return len(names) > 0, err
+}
+
 // ErrEvicted reports that a standby's checkpoint was given up to free disk space.
 var ErrEvicted = errors.New("the disk lacks space for the checkpoint of a base backup")
 
