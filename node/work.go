@@ -64,7 +64,7 @@ func openWork(w World, dir string, room func(bytes int64) error) (session.Option
 	}
 	return session.Options{
 		Work:      exec.NewWorkspace(exec.WorkspaceOptions{Memory: memory, Create: create, Room: room}),
-		Admission: admission.NewGate(shares.Admission), PlanCacheBytes: int(shares.Plans),
+		Admission: cmp.Or(w.Admission, admission.NewGate(shares.Admission)), PlanCacheBytes: int(shares.Plans),
 	}, nil
 }
 

@@ -66,6 +66,8 @@ type World struct {
 	TxMemory     *txn.Budget // replaces TxBytes, for a caller that watches the budget
 	TxSpillBytes int64       // see shard.Options
 	VectorBytes  int64       // for the cache of vector indexes; 0: a third of the memory budget
+
+	Admission *admission.Gate // replaces the gate that the memory budget gives, for a caller that watches it
 }
 
 func (w World) withDefaults() World {

@@ -49,6 +49,16 @@ func (q *Turns) Saturated() bool { return q != nil && q.o.Slots() > 0 }
 // Shared reports whether several tenants have been noted lately. A lone tenant needs no turns.
 func (q *Turns) Shared(now time.Time) bool { return now.UnixNano() < q.sharedUntil.Load() }
 
+// Statements returns how many statements have a turn, have outrun one, or wait for one.
+func (q *Turns) Statements() (n int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range q.mu.parties {
+		n += len(p.queue) + p.seated + p.overdue
+	}
+	return n
+}
+
 // Note records that a tenant uses the process. A sample of the statements is enough.
 func (q *Turns) Note(tenant Tenant, now time.Time) {
 	if q != nil && Tenant(q.latest.Load()) != tenant && q.latest.Swap(uint64(tenant)) != 0 {

@@ -30,6 +30,9 @@ func (w *workload) check() {
 			_ = w.atRouter(time.Minute, "the check of the tended tables", w.tended.check)
 		}
 		_ = w.atRouter(2*time.Minute, "the check of indexes and standbys", w.checkCopies)
+		if s.shape.tenants { // the comparison of the standbys must keep nothing
+			_ = w.atRouter(erasureLimit, "the check of the tenants", w.tenants.check)
+		}
 		_ = w.atRouter(2*time.Minute, "a repair of the healthy cluster", w.checkRepair)
 		_ = w.atRouter(time.Minute, "the check of the keys", w.checkKeys)
 		_ = w.atRouter(time.Minute, "the check of the loads", w.loader.check)

@@ -31,6 +31,10 @@
 //	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults,
 //	        two clients alter one table at once, and a replication slot must have all inserts in the end
 //
+// A quarter of the even seeds have tenants, whose processes are short of processors and of memory for statements. Their
+// relayed statements must see all rows of an order or none, while they queue, are cancelled, and their slots move. VACUUM FULL
+// runs amid the faults. In the end nobody may hold a turn or memory, and no file may have a deleted order.
+//
 // Before the other faults, every third seed cuts a random set of links, some of them one way, that leaves a path
 // between all processes. Each router must then write to every shard within a bound. Every fifth seed puts a node's
 // disk back to an earlier state.

@@ -44,6 +44,7 @@ type machine struct {
 // life is what a machine is from power on to power off.
 type life struct {
 	txMemory *txn.Budget
+	scarce   scarcity
 	host     *simworld.Host
 	disk     *simworld.Disk
 	store    consensus.Store
@@ -83,7 +84,7 @@ func (m *machine) powerOn() {
 	if m.mu.life != nil {
 		return
 	}
-	l := &life{host: m.sim.net.Host(m.name), store: m.sim.store.connect(m.name)}
+	l := &life{host: m.sim.net.Host(m.name), store: m.sim.store.connect(m.name), scarce: m.sim.newScarcity()}
 	l.disk = simworld.NewDisk(m.mu.files, simworld.DiskOptions{Yields: m.mu.rng.IntN(4) * 20, Full: m.full.Load, PowerOff: func() { m.cut(l) }})
 	l.txMemory = txn.NewBudget(cmp.Or(m.sim.txBytes.Load(), ampleTxBytes))
 	l.shutdown = make(chan chan struct{})
@@ -190,7 +191,7 @@ func (m *machine) live(l *life) {
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
 		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream, Manual: m.sim.shape.manual,
 		World: node.World{
-			Quiet: true, NoDetours: m.sim.shape.direct, FileCheck: checkEvery,
+			Quiet: true, NoDetours: m.sim.shape.direct, FileCheck: checkEvery, Turns: l.scarce.turns, Admission: l.scarce.gate,
 			FS: l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
@@ -245,12 +246,16 @@ func (m *machine) exited(l *life, how string, err error) {
 	}
 }
 
-// txMemoryFree returns an error if transactions hold some of the node's budget.
-func (m *machine) txMemoryFree(context.Context) error {
+// holdsNothing returns an error if transactions or statements hold memory or turns of the node.
+func (m *machine) holdsNothing(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l := m.mu.life; l != nil && l.txMemory.Held() != 0 {
-		return fmt.Errorf("%s counts %d bytes", m.name, l.txMemory.Held())
+	l := m.mu.life
+	if l == nil {
+		return nil
 	}
-	return nil
+	if l.txMemory.Held() != 0 {
+		return fmt.Errorf("%s counts %d bytes of transactions", m.name, l.txMemory.Held())
+	}
+	return l.scarce.free(m.name)
 }

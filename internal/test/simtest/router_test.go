@@ -17,8 +17,9 @@ type router struct {
 	lives      sync.WaitGroup
 	mu         struct {
 		sync.Mutex
-		host *simworld.Host
-		end  context.CancelFunc // nil: it does not run
+		host   *simworld.Host
+		scarce scarcity
+		end    context.CancelFunc // nil: it does not run
 	}
 }
 
@@ -34,9 +35,13 @@ func (r *router) start() {
 		return
 	}
 	s, h := r.sim, r.sim.net.Host(r.name)
+	r.mu.scarce = s.newScarcity()
 	config := node.FrontConfig{
 		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(), Proxy: r.proxy,
-		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, NoDetours: s.shape.direct, Listen: h.Listen, Dial: h.Dial, Logger: s.log},
+		World: node.World{
+			Quiet: !s.tends() && !s.shape.upkeep, NoDetours: s.shape.direct, Listen: h.Listen, Dial: h.Dial, Logger: s.log,
+			Admission: r.mu.scarce.gate,
+		},
 	}
 	ctx, end := context.WithCancel(context.Background())
 	r.mu.host, r.mu.end = h, end
@@ -80,4 +85,11 @@ func (r *router) kill() {
 func (r *router) crash() (end func()) {
 	r.kill()
 	return r.start
+}
+
+// holdsNothing returns an error if statements hold memory of the router.
+func (r *router) holdsNothing(context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.scarce.free(r.name)
 }

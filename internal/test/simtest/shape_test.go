@@ -19,6 +19,7 @@ type shape struct {
 	patient bool // the nodes have the default HA profile, not the fast one
 	manual  bool // only an operator promotes a standby
 	damages bool // files get damaged, so the nodes check them often
+	tenants bool // tenants have clients, and the processes are short of processors and of memory for statements
 	mode    ha.Mode
 }
 
@@ -36,6 +37,7 @@ func shapeOf(seed uint64) shape {
 	if seed%2 == 0 {
 		s = shape{shards: []int{1, 2, 2, 2, 2, 2, 3, 3}[rng.IntN(8)], nodes: 2 + rng.IntN(6)/5, routers: 2}
 		s.spare = s.shards == 1 || s.shards == 2 && rng.IntN(5) == 0
+		s.tenants = stream(seed, 89).IntN(4) == 0
 		modes = modes[1:] // an async failover may take back one shard's part of a transaction
 	}
 	if s.nodes == 2 { // where a majority is both
@@ -61,6 +63,6 @@ func (s shape) groups() int {
 func (s shape) sharded() bool { return s.groups() > 1 }
 
 func (s shape) String() string {
-	return fmt.Sprintf("%d shards and %d spare, of %d nodes in mode %s; %d routers; proxy %t, cascade %t",
-		s.shards, s.groups()-s.shards, s.nodes, s.mode, s.routers, s.proxy, s.cascade)
+	return fmt.Sprintf("%d shards and %d spare, of %d nodes in mode %s; %d routers; proxy %t, cascade %t, tenants %t",
+		s.shards, s.groups()-s.shards, s.nodes, s.mode, s.routers, s.proxy, s.cascade, s.tenants)
 }

@@ -217,15 +217,23 @@ func (s *sim) run() {
 			s.awaitProtocol()
 		}
 		stop()
-		for _, m := range s.machines() {
-			_ = s.within(15*time.Minute, "the return of the transactions' memory", m.txMemoryFree)
-		}
+		s.awaitReleases()
 		if s.lacksMemory() { // the checks need more
 			s.restartWith(0)
 		}
 		w.check()
 	}
 	s.stopAll()
+}
+
+// awaitReleases requires that no process holds memory or turns for clients that have left.
+func (s *sim) awaitReleases() {
+	for _, m := range s.machines() {
+		_ = s.within(15*time.Minute, "the return of a node's memory and turns", m.holdsNothing)
+	}
+	for _, r := range s.routers {
+		_ = s.within(15*time.Minute, "the return of a router's memory", r.holdsNothing)
+	}
 }
 
 // replaceCascadingDisk makes the standby that follows another, if there is one, ask that for a base copy.

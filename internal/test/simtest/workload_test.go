@@ -55,6 +55,7 @@ type workload struct {
 	notifier notifier
 	outbox   outbox
 	parted   partSearcher
+	tenants  tenants
 	running  context.Context // ends when the clients are to stop
 	mu       struct {
 		sync.Mutex
@@ -64,6 +65,8 @@ type workload struct {
 		missed map[row]string  // what a reader did not see though it should have, and where
 		counts map[outcome]int // of increments of the one counter
 		turns  map[string]bool // see takeTurn
+
+		warnings map[*pgconn.PgConn][]string
 	}
 }
 
@@ -71,7 +74,7 @@ func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.Host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
-	w.outbox.w, w.parted.w = w, w
+	w.outbox.w, w.parted.w, w.tenants.w = w, w, w
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -96,7 +99,7 @@ func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgcon
 	}
 	c.Password, c.ConnectTimeout, c.Fallbacks = password, 3*time.Second, nil
 	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.Dial(ctx, addr) }
-	c.OnNotification = w.notifier.hear
+	c.OnNotification, c.OnNotice = w.notifier.hear, w.noteWarning
 	c.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
 		if expected := w.sim.shape.damages && e.Code == "XX001"; strings.HasPrefix(e.Code, "XX") && !expected {
 			w.sim.fail("a client got an internal error: %v", e)
@@ -200,6 +203,9 @@ func (w *workload) create(ctx context.Context, conn *pgconn.PgConn) error {
 	if w.sim.hasOutbox() {
 		statements = append(statements, outboxTables...)
 	}
+	if w.sim.shape.tenants {
+		statements = append(statements, createTenantTables...)
+	}
 	for _, sql := range statements {
 		if _, err := run(ctx, conn, sql); err != nil {
 			return err
@@ -293,6 +299,11 @@ func (w *workload) start() (stop func()) {
 	}
 	if s.searchesAmidParts() {
 		add(router, 3*time.Second, w.parted.workOnce)
+	}
+	if s.shape.tenants {
+		add(router, 50*time.Millisecond, w.tenants.workOnce)
+		add(router, 50*time.Millisecond, w.tenants.workOnce)
+		add(router, 3*time.Second, w.tenants.eraseOnce)
 	}
 	return func() {
 		cancel()
