@@ -68,7 +68,7 @@ func main() {
 func parseOptions() (o options, err error) {
 	run := flag.String("run", "", "run only items whose name matches this regular expression")
 	flag.IntVar(&o.rounds, "rounds", 4, "how often each side runs an item")
-	flag.IntVar(&o.stretch, "stretch", 3, "with -headline: run up to this many times -rounds while the rounds disagree")
+	flag.IntVar(&o.stretch, "stretch", 2, "with -headline: run up to this many times -rounds while the rounds disagree")
 	flag.IntVar(&o.seconds, "seconds", 2, "length of one run")
 	flag.IntVar(&o.rows, "rows", 1_000_000, "rows of the large table; the small one has a tenth")
 	flag.IntVar(&o.vectors, "vectors", 30_000, "rows of each made-up table of vectors")
