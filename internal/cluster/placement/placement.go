@@ -93,10 +93,7 @@ func For(rel *catalog.Relation, slots int) (*Placer, error) {
 		}
 	case catalog.Geo:
 		nums, _ = rel.PrimaryKey.Columns()
-		var err error
-		if p.zones, err = indexZones(rel); err != nil {
-			return nil, fmt.Errorf("zones of table %s: %w", rel.Name, err)
-		}
+		p.zones = indexZones(rel)
 	}
 	for _, n := range nums {
 		p.keys = append(p.keys, int(n)-1)

@@ -52,6 +52,25 @@ func TestZoneKey(t *testing.T) {
 	}
 }
 
+// A standalone server may change the type of a zone column, and the zones keep their lists.
+func TestZoneValueOfFormerType(t *testing.T) {
+	p, err := placement.For(&catalog.Relation{
+		OID: 17000, Name: "g", Columns: []catalog.Column{{Num: 1, Name: "region", Type: types.T(types.Int4OID)}},
+		PrimaryKey: &catalog.Index{Unique: true, Primary: true, Keys: []catalog.IndexKey{{Column: 1}}},
+		Placement: catalog.Placement{
+			Strategy: catalog.Geo, ZoneColumn: 1,
+			Zones: []catalog.Zone{{Name: "eu", Values: []string{"other"}}, {Name: "us", Values: []string{"1"}}},
+		},
+	}, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u, err := p.Row(types.Row{types.Int(1)})
+	if err != nil || placement.ZoneOf(u.N) != 1 || !slices.Contains(p.ZoneUnits(types.Int(1)), u) {
+		t.Errorf("the row is placed in %s, %v", u, err)
+	}
+}
+
 // Release 0.6.0 accepted such a definition, and placed each row by its spelling.
 func TestEqualValuesInTwoZones(t *testing.T) {
 	numeric := types.T(types.NumericOID)

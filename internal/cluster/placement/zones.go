@@ -16,19 +16,18 @@ type zoneIndex struct {
 	byValue map[string][]uint32 // by types.AppendCanonical
 }
 
-func indexZones(rel *catalog.Relation) (zoneIndex, error) {
+// indexZones leaves out the values that the column cannot have, since a standalone server may change its type.
+func indexZones(rel *catalog.Relation) zoneIndex {
 	x := zoneIndex{&rel.Columns[rel.Placement.ZoneColumn-1], map[string]uint32{}, map[string][]uint32{}}
 	for i, z := range rel.Placement.Zones {
 		for _, text := range z.Values {
-			v, err := types.ParseText(x.column.Type, text, nil)
-			if err != nil {
-				return x, err
+			if v, err := types.ParseText(x.column.Type, text, nil); err == nil {
+				key := x.keyOf(v)
+				x.byText[text], x.byValue[key] = uint32(i), append(x.byValue[key], uint32(i))
 			}
-			key := x.keyOf(v)
-			x.byText[text], x.byValue[key] = uint32(i), append(x.byValue[key], uint32(i))
 		}
 	}
-	return x, nil
+	return x
 }
 
 func (x *zoneIndex) keyOf(v types.Value) string {
