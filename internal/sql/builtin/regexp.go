@@ -13,6 +13,9 @@ import (
 // maxRegexp bounds a pattern's length, since repetition multiplies its program.
 const maxRegexp = 16 << 10
 
+// translatedRegexpMax bounds a pattern whose classes are written out, since nothing interrupts those who parse it.
+const translatedRegexpMax = 8 << 20
+
 // regexpCache keeps compiled patterns.
 var regexpCache cache[expression]
 
@@ -37,6 +40,9 @@ func compileRegexp(pattern, flags string) (*expression, error) {
 		if translated, err = translateRegexp(pattern, strings.Contains(flags, "x"), looks); err != nil {
 			return nil, err
 		}
+	}
+	if len(translated) > translatedRegexpMax {
+		return nil, errRegexpTooComplex()
 	}
 	re, compileErr := newExpression("(?"+goFlags+")"+translated, looks.found...)
 	if compileErr != nil {

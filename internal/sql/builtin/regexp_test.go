@@ -89,3 +89,12 @@ func TestDivisionIsLinear(t *testing.T) {
 		t.Errorf("got %v, %v", at, err)
 	}
 }
+
+func TestManyClassesAreRefused(t *testing.T) {
+	if _, err := compileRegexp(strings.Repeat(`\w`, 300), ""); err != nil {
+		t.Error(err)
+	}
+	if _, err := compileRegexp(strings.Repeat(`\w?`, 5000), ""); err == nil {
+		t.Error("a pattern that takes many seconds to parse is accepted")
+	}
+}
