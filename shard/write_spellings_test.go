@@ -24,10 +24,22 @@ func TestSpellingsWaitForTheUpgrade(t *testing.T) {
 		s.run("UPDATE t SET (b, r, c, p) = (" + values + ") WHERE id = 1")
 		s.run("INSERT INTO t SELECT i, " + values + " FROM generate_series(2, 500) i")
 		s.expect("SELECT DISTINCT concat_ws(';', b, r, c, p) FROM t", want)
+		s.run(`CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1);
+			ALTER TABLE added ADD b bpchar DEFAULT 'a ', ADD r numrange[] DEFAULT '{"[1.50,2)"}', ADD c cube DEFAULT '(2),(1)',
+				ADD p pair DEFAULT '("[1.0,2)",x)'`)
+		s.expect("SELECT concat_ws(';', b, r, c, p) FROM added", want)
+		s.run("DROP TABLE added")
 	}
 	write(`a;{"[1.5,2)"};(1),(2);("[1,2)","x ")`)
 	version = protocol.Spellings
 	write(`a ;{"[1.50,2)"};(2),(1);("[1.0,2)","x ")`)
+}
+
+func TestRetypedArrayKeepsItsBlanks(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).session()
+	s.run("CREATE TABLE t (id int PRIMARY KEY, a char(3)[]); INSERT INTO t VALUES (1, '{x}')")
+	s.run("ALTER TABLE t ALTER a TYPE bpchar[]")
+	s.expect("SELECT a FROM t", `{"x  "}`)
 }
 
 // TestTrigramsUnderC holds that a match which folds only ASCII still uses an index of trigrams.
