@@ -30,8 +30,15 @@ func TestSpellingsWaitForTheUpgrade(t *testing.T) {
 		s.expect("SELECT concat_ws(';', b, r, c, p) FROM added", want)
 		s.run("DROP TABLE added")
 	}
+	viewed := func(want string) {
+		t.Helper()
+		s.run("CREATE OR REPLACE VIEW v AS SELECT coalesce((p).c, 'x') AS fits, coalesce((p).c, 'long') AS long, (p).c FROM t UNION SELECT 'y', 'y', 'y'")
+		s.expect("SELECT string_agg(atttypmod::text, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = 'v'::regclass AND attnum > 0", want)
+	}
+	viewed("6 -1 6")
 	write(`a;{"[1.5,2)"};(1),(2);("[1,2)","x ")`)
 	version = protocol.Spellings
+	viewed("-1 -1 -1")
 	write(`a ;{"[1.50,2)"};(2),(1);("[1.0,2)","x ")`)
 }
 

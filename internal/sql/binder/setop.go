@@ -27,9 +27,11 @@ func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 	}
 	typs := make([]types.Type, len(lc))
 	for i := range lc {
-		if typs[i], err = commonType([]types.Type{lc[i].Type, rc[i].Type}, name); err != nil {
+		both := []types.Type{lc[i].Type, rc[i].Type}
+		if typs[i], err = commonType(both, name); err != nil {
 			return nil, err
 		}
+		typs[i] = k.formerLength(typs[i], both, append(outputExprs(left, i), outputExprs(right, i)...))
 	}
 	if left, err = k.coerceOutput(left, typs, name); err != nil {
 		return nil, err
