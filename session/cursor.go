@@ -91,6 +91,9 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 	if err := s.open(ctx, out); err != nil {
 		return err
 	}
+	if !out.statement.entry.query.ReadOnly && s.tx.tx != nil { // its locks are taken, and savepoints may follow before its rows end
+		s.tx.tx.EndStatement(nil)
+	}
 	out.hideRowIDs(added)
 	if x.Binary {
 		for i := range out.columns {

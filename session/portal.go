@@ -360,6 +360,9 @@ func (s *Session) runQuery(ctx context.Context, po *portal, limit int, w pgwire.
 			if err := s.complete(ctx, po); err != nil {
 				return "", s.finish(po, err)
 			}
+			if s.tx.tx != nil && !s.tx.only { // savepoints may follow before its rows end
+				s.tx.tx.EndStatement(nil)
+			}
 		}
 	}
 	if s.tooLate(po.statement.entry.query) {

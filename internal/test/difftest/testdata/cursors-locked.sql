@@ -156,3 +156,22 @@ CREATE FUNCTION above(low int, most int) RETURNS SETOF int LANGUAGE plpgsql AS $
 INSERT INTO log SELECT i FROM generate_series(8, 17) i;
 SELECT array_agg(k) FROM above(4, 100) k;
 SELECT array_agg(k) FROM above(0, NULL) k;
+-- Savepoints around a cursor that has locked rows on shards that the transaction has written to.
+CREATE TABLE marked (id int PRIMARY KEY, n int);
+INSERT INTO marked SELECT i, 0 FROM generate_series(1, 20) i;
+BEGIN;
+UPDATE marked SET n = 1;
+DECLARE c CURSOR FOR SELECT id FROM marked WHERE id < 9 ORDER BY id FOR UPDATE;
+SAVEPOINT a;
+UPDATE marked SET n = 2;
+UPDATE marked SET n = 3;
+ROLLBACK TO a;
+FETCH 2 FROM c;
+SAVEPOINT b;
+DECLARE d CURSOR FOR SELECT id FROM marked WHERE id > 12 ORDER BY id FOR UPDATE;
+RELEASE b;
+DELETE FROM marked WHERE id % 2 = 0;
+DELETE FROM marked WHERE id % 5 = 0;
+FETCH ALL FROM d;
+COMMIT;
+SELECT count(*), sum(n) FROM marked;
