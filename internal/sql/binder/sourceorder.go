@@ -89,7 +89,7 @@ func DrawsNumbers(n ir.Node) (found bool) {
 	ir.EachExpr(n, func(e ir.Expr) {
 		found = found || ir.AnyExpr(e, func(x ir.Expr) bool {
 			c, ok := x.(*ir.Call)
-			return ok && c.Fn != nil && c.Fn.Routine == nil && c.Fn.Name == "nextval"
+			return ok && c.Fn != nil && drawsNumber(c)
 		})
 	})
 	switch n := n.(type) {
@@ -99,4 +99,13 @@ func DrawsNumbers(n ir.Node) (found bool) {
 		return found || DrawsNumbers(n.Input)
 	}
 	return found
+}
+
+// drawsNumber reports whether a call is of nextval, or of a routine that computes with it.
+func drawsNumber(c *ir.Call) bool {
+	r := ir.RoutineOf(c.Fn)
+	if r == nil {
+		return c.Fn.Routine == nil && c.Fn.Name == "nextval"
+	}
+	return c.Fn.Volatility == 'v' && slices.ContainsFunc(r.Catalog.Called(r.Function), func(f *catalog.Function) bool { return slices.Contains(f.Calls, "nextval") })
 }

@@ -133,3 +133,9 @@ UPDATE item SET n = nextval('seq'), code = code || '!' FROM (SELECT id FROM rank
 COMMIT;
 --@ finish b
 SELECT string_agg(id::text, ' ' ORDER BY n), count(*) FILTER (WHERE code = 'changed!') FROM item;
+--@ session a
+CREATE FUNCTION draw() RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN nextval('seq'); END $$;
+UPDATE item SET n = draw() FROM (SELECT id FROM rank ORDER BY pos) s WHERE s.id = item.id;
+SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
+UPDATE item SET n = draw() FROM (SELECT id, pos FROM rank ORDER BY pos DESC) s WHERE s.id = item.id AND s.pos <> 7;
+SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
