@@ -46,12 +46,12 @@ func withSortedNumbers(n ir.Node) ir.Node {
 	return nil
 }
 
-// withRowNumbers appends a column that numbers the rows in the order in which they come.
+// withRowNumbers appends a column that numbers the rows in the order in which they come. The numbers may serve only to sort.
 func withRowNumbers(rows ir.Node) *ir.WindowAgg {
 	number := ir.Col{Name: "row_number", Type: types.T(types.Int8OID)}
 	return &ir.WindowAgg{
 		Input:   rows,
-		Funcs:   []ir.WindowCall{{Name: number.Name, Typ: number.Type}},
+		Funcs:   []ir.WindowCall{{Name: number.Name, Typ: number.Type, OrderOnly: true}},
 		Columns: append(slices.Clone(rows.Cols()), number),
 	}
 }

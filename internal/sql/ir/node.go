@@ -284,6 +284,8 @@ type WindowCall struct {
 	Filter Expr
 	Frame  Frame
 	Typ    types.Type
+
+	OrderOnly bool // it is its node's one function, and only the order of its results matters
 }
 
 // Frame is the part of the partition that an aggregate, first_value, last_value or

@@ -123,3 +123,14 @@ func TestUsersFunctionBesideFuzzystrmatch(t *testing.T) {
 		}
 	}
 }
+
+// TestSortedSourceIsRestricted requires conditions to reach the sorted source of a write that keeps its order.
+func TestSortedSourceIsRestricted(t *testing.T) {
+	env := plantest.Env(t, `CREATE TABLE item (id int PRIMARY KEY, n bigint);
+		CREATE TABLE place (id int PRIMARY KEY, pos int);
+		CREATE SEQUENCE seq`)
+	root, _ := optimize(t, env, "UPDATE item SET n = nextval('seq') FROM (SELECT id FROM place ORDER BY pos) s WHERE s.id = item.id AND item.id IN (5, 6)", nil)
+	if plan := printed(root); !strings.Contains(plan, "place_pkey") || strings.Count(plan, "Index Cond") < 2 {
+		t.Errorf("the source is read whole:\n%s", plan)
+	}
+}

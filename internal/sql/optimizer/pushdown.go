@@ -40,8 +40,11 @@ func push(w *ir.Budget, n ir.Node, conds []ir.Expr) ir.Node {
 			down, above = ir.SplitConds(conds, func(e ir.Expr) bool { return readsOnlyThese(e, n.On) })
 		}
 		return filtered(&ir.Distinct{Input: push(w, n.Input, down), On: n.On}, above)
-	case *ir.WindowAgg: // whole partitions may be left out
-		down, above := ir.SplitConds(conds, func(e ir.Expr) bool { return readsOnlyThese(e, n.Partition) })
+	case *ir.WindowAgg: // whole partitions may be left out, or any rows if numbers only keep their order
+		ordersOnly, width := len(n.Funcs) == 1 && n.Funcs[0].OrderOnly, len(n.Input.Cols())
+		down, above := ir.SplitConds(conds, func(e ir.Expr) bool {
+			return readsOnlyThese(e, n.Partition) || ordersOnly && ir.ReadsBetween(e, 0, width) && !ir.Immovable(e)
+		})
 		return filtered(upToRank(ir.WithInputs(n, func(in ir.Node) ir.Node { return push(w, in, down) }).(*ir.WindowAgg), above), above)
 	case *ir.Limit:
 		if ir.IsFence(n) && len(conds) > 0 && ir.Repeatable(n.Input) {
