@@ -64,7 +64,7 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 func BindExpr(e sql.Expr, rel *catalog.Relation, want types.Type, env Env) (ir.Expr, error) {
 	k := newBinder(env).topBlock()
 	if rel != nil {
-		k.scope = rowScope(rel)
+		k.scope, k.b.overRow = rowScope(rel), true
 	}
 	return k.alone(e, want)
 }
@@ -114,6 +114,7 @@ type binder struct {
 	volatile  bool
 	ofServer  bool
 	barriers  bool // the plan has one
+	overRow   bool // it binds an expression over a relation's row, such as an index's
 
 	storedEffect string      // see noteCall
 	keyed        *sql.Select // the statement, under Env.RowKeys

@@ -2,6 +2,7 @@ package binder
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -145,8 +146,9 @@ func (f domainFinder) ofSubscript(e *sql.Subscript) types.OID {
 
 // apply gives the polymorphic parameters and the result of an instantiated routine their domains, if it can tell them
 // from the base types. It is then neither inlined nor sent to shards, which would see only those.
-func (p polymorphicDomains) apply(r *catalog.Routine) {
-	if p == (polymorphicDomains{}) || !p.showIn(r) {
+// To keep an index on its calls usable, it goes without the domains' checks, as the index does.
+func (p polymorphicDomains) apply(r *catalog.Routine, relations []*catalog.Relation) {
+	if p == (polymorphicDomains{}) || !ir.AsksForTypes(r) && (!p.checkedIn(r) || isIndexed(r, relations)) {
 		return
 	}
 	r.OnShards = false
@@ -160,11 +162,20 @@ func (p polymorphicDomains) apply(r *catalog.Routine) {
 	}
 }
 
-// showIn reports whether a routine asks for a type, or may assign to a domain that has rules.
-func (p polymorphicDomains) showIn(r *catalog.Routine) bool {
+// checkedIn reports whether a routine may assign to a domain that has rules.
+func (p polymorphicDomains) checkedIn(r *catalog.Routine) bool {
 	hasChecks := func(domain types.OID) bool {
 		return slices.ContainsFunc(r.Catalog.DomainChain(domain), func(d *catalog.Domain) bool { return len(d.Checks) > 0 })
 	}
-	return hasChecks(p.of(r.Result.Type.OID)) || r.Language != "sql" && slices.ContainsFunc(p[:], hasChecks) ||
-		slices.ContainsFunc(r.Catalog.Called(r.Function), func(f *catalog.Function) bool { return slices.Contains(f.Calls, "pg_typeof") })
+	return hasChecks(p.of(r.Result.Type.OID)) || r.Language != "sql" && slices.ContainsFunc(p[:], hasChecks)
+}
+
+// isIndexed reports whether the keys or the predicate of an index of the relations name a routine.
+func isIndexed(r *catalog.Routine, relations []*catalog.Relation) bool {
+	call := "." + sql.QuoteIdent(r.Name) + "("
+	inKey := func(k catalog.IndexKey) bool { return strings.Contains(k.Expr, call) }
+	inIndex := func(x *catalog.Index) bool {
+		return strings.Contains(x.Where, call) || slices.ContainsFunc(x.Keys, inKey)
+	}
+	return slices.ContainsFunc(relations, func(rel *catalog.Relation) bool { return slices.ContainsFunc(rel.AllIndexes(), inIndex) })
 }

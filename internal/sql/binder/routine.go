@@ -148,7 +148,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	r.Pinned = pinned
 	k.b.env.Meanings.resolve(f, call, args)
 	var domains polymorphicDomains
-	if !k.b.env.Checked && (!k.b.env.Kept || k.b.viewed > 0) { // fragments, indexes and generated columns have base types
+	if !k.b.env.Checked && !k.b.overRow && (!k.b.env.Kept || k.b.viewed > 0) { // fragments, indexes and generated columns have base types
 		domains = domainFinder{k}.polymorphic(call, written, args)
 		domainFinder{k}.note(f, domains.of(r.Result.Type.OID))
 	}
@@ -158,7 +158,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
-	domains.apply(r)
+	domains.apply(r, k.b.relations)
 	if err := (collator{k}).passTo(r, args); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -45,8 +46,8 @@ func WriteKey(b *strings.Builder, e Expr, byAddress bool) {
 		if e.Fn != nil {
 			fmt.Fprintf(b, "%d%s", e.Fn.OID, e.Fn.Name)
 		}
-		if r := RoutineOf(e.Fn); r != nil && r.Collation != "" {
-			b.WriteString(strconv.Quote(r.Collation))
+		if r := RoutineOf(e.Fn); r != nil {
+			writeRoutineKey(b, r)
 		}
 		b.WriteString(e.Op)
 	case *IsNull:
@@ -84,6 +85,18 @@ func WriteKey(b *strings.Builder, e Expr, byAddress bool) {
 		return x
 	})
 	b.WriteByte(')')
+}
+
+// writeRoutineKey writes what a routine's result depends on, apart from the values of its arguments.
+func writeRoutineKey(b *strings.Builder, r *catalog.Routine) {
+	if r.Collation != "" {
+		b.WriteString(strconv.Quote(r.Collation))
+	}
+	for i, t := range r.Types {
+		if t.Domain != 0 && t.Domain != r.Params[i].Domain && AsksForTypes(r) {
+			fmt.Fprintf(b, "d%d.%d", i, t.Domain)
+		}
+	}
 }
 
 func writeConstKey(b *strings.Builder, e *Const, byAddress bool) {

@@ -18,6 +18,13 @@ func RoutineOf(fn *builtin.Func) *catalog.Routine {
 	return r
 }
 
+// AsksForTypes reports whether a routine may call pg_typeof. The callees of one that reads tables are not known.
+func AsksForTypes(r *catalog.Routine) bool {
+	return slices.ContainsFunc(r.Catalog.Called(r.Function), func(f *catalog.Function) bool {
+		return slices.Contains(f.Calls, "pg_typeof") || !f.Computes && strings.Contains(strings.ToLower(f.Source), "pg_typeof")
+	})
+}
+
 // UserAggregate is a call of an aggregate that a user has created, with its support functions bound for
 // the types of the arguments.
 type UserAggregate struct {

@@ -134,3 +134,26 @@ func TestSortedSourceIsRestricted(t *testing.T) {
 		t.Errorf("the source is read whole:\n%s", plan)
 	}
 }
+
+// TestIndexOnPolymorphicFunction requires a call with a domain to use an index, unless their values may differ.
+func TestIndexOnPolymorphicFunction(t *testing.T) {
+	env := plantest.Env(t, `CREATE DOMAIN mail AS text CHECK (VALUE LIKE '%@%');
+		CREATE TABLE person (id int PRIMARY KEY, address mail);
+		CREATE FUNCTION folded(x anyelement) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN lower(x::text); END $$;
+		CREATE FUNCTION kind(x anyelement) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN pg_typeof(x); END $$;
+		CREATE INDEX ON person (folded(address));
+		CREATE INDEX ON person (kind(address))`)
+	for name, want := range map[string]bool{"folded": true, "kind": false} {
+		root, _ := optimize(t, env, "SELECT id FROM person WHERE "+name+"(address) = 'mail'", nil)
+		if plan := printed(root); strings.Contains(plan, "Index Cond") != want {
+			t.Errorf("%s: want an index condition: %t\n%s", name, want, plan)
+		}
+		routed, _, err := optimizer.Distribute(t.Context(), root, optimizer.DistributeOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan := printed(routed); strings.Contains(plan, " WHERE ") != want {
+			t.Errorf("%s: want the condition on the shards: %t\n%s", name, want, plan)
+		}
+	}
+}

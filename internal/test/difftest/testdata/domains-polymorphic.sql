@@ -37,3 +37,12 @@ CREATE TABLE gathered AS SELECT array_agg(amount ORDER BY id) AS amounts FROM st
 SELECT amounts::text FROM gathered;
 --@ differs: a column cannot be an array of a domain
 SELECT pg_typeof(amounts) FROM gathered;
+CREATE INDEX stock_kinds ON stock (kinds(amount));
+SET enable_seqscan = off;
+SELECT id FROM stock WHERE kinds(amount) = 'positive positive';
+RESET enable_seqscan;
+SELECT max(kinds(amount)), max(kinds(amount::int)) FROM stock;
+CREATE FUNCTION looked_up(x anyelement) RETURNS text LANGUAGE sql STABLE AS $$ SELECT typname::text FROM pg_type WHERE oid = pg_typeof(x) $$;
+SELECT DISTINCT looked_up(amount), looked_up(name), looked_up(id) FROM stock;
+CREATE UNIQUE INDEX stock_same ON stock (same(amount));
+SELECT id, pg_typeof(same(amount)) FROM stock WHERE same(amount) = 20;
