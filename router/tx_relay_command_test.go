@@ -59,6 +59,7 @@ func TestCommandsThatLeaveTheShardRunOnce(t *testing.T) {
 		c.gives(fmt.Sprintf("CALL p%d(1)", i), x.want)
 		c.gives("SELECT 'rows', count(*) FROM history", "rows|"+x.rows+"\n")
 	}
+	c.gives("DO 'BEGIN CALL missing(); EXCEPTION WHEN undefined_function THEN NULL; END'", "DO")
 	c.gives("BEGIN; CALL p2(1)", "ERROR 2D000")
 	c.must("ROLLBACK")
 }

@@ -60,8 +60,9 @@ func (r *relayer) openCommand(ctx context.Context, po *portal) error {
 	if _, err := s.begun(ctx); err != nil {
 		return err
 	}
-	s.tx.ran = true
-	return po.start(ctx, s, call.Plan, call)
+	err = po.start(ctx, s, call.Plan, call)
+	s.tx.ran = s.tx.ran || !WantsReplan(err) // one that is handed back may still call a procedure of the engine
+	return err
 }
 
 // describeCommand returns nil for a procedure of the engine.
