@@ -1,6 +1,7 @@
 package router_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -82,4 +83,27 @@ func TestRelayedCommandReadsAtTheSnapshot(t *testing.T) {
 	w.connect(r).must("INSERT INTO project VALUES (2, 9, 0)")
 	cost(t, r, "a call", 1, func() { c.gives("CALL renumber(2, 0)", "4\nCALL") })
 	c.must("COMMIT")
+}
+
+// Outside a transaction block PostgreSQL's loop fetches one row at a time, and so skips those that it has changed since.
+func TestRelayedLoopKnowsTheClientsBlock(t *testing.T) {
+	_, r, c := tenants(t, protocol.Newest)
+	c.must(`CREATE PROCEDURE visit(tenant int, INOUT visits int) LANGUAGE plpgsql AS $$
+		DECLARE p record;
+		BEGIN
+			FOR p IN SELECT * FROM note WHERE org = tenant ORDER BY id FOR UPDATE LOOP
+				UPDATE note SET n = n + 1 WHERE org = tenant;
+				visits := visits + 1;
+			END LOOP;
+		END $$`)
+	cost(t, r, "alone", 1, func() { c.gives("CALL visit(2, 0)", "1\nCALL") })
+	c.gives("BEGIN; CALL visit(2, 0); COMMIT", "8\nCALL")
+
+	ctx := t.Context()
+	c.Reset()
+	err := errors.Join(c.s.Parse(ctx, "", "CALL visit(2, 0)", nil), c.s.Bind(ctx, "", "", nil, nil, nil),
+		c.s.Execute(ctx, "", 0, false, c), c.s.Sync(ctx))
+	if got := c.String(); err != nil || got != "1\nCALL\n" {
+		t.Errorf("in a pipeline the call gives %q, %v", got, err)
+	}
 }

@@ -17,12 +17,14 @@ type relayAimer struct {
 	clusterMap func() (*cluster.Map, error)
 	placer     func(*cluster.Map, *catalog.Relation) (*placement.Placer, error)
 	groupsOnly bool // the shards take no statement of a tenant
+	oldShards  bool // they may be of protocol 20, and take no relay.Command
 }
 
 func (t *Tx) aimer() relayAimer {
 	r := t.r
-	groupsOnly := r.o.protocol() < protocol.RelayedTenants || r.o.OneShard != nil && r.o.OneShard()
-	return relayAimer{r.clusterMap, r.placer, groupsOnly}
+	oldShards := r.o.protocol() < protocol.RelayedTenants
+	groupsOnly := oldShards || r.o.OneShard != nil && r.o.OneShard()
+	return relayAimer{r.clusterMap, r.placer, groupsOnly, oldShards}
 }
 
 // aim chooses the unit whose shard gets a relayed statement. If its values lead to several shards, the router hands it
@@ -33,6 +35,8 @@ func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error
 		return err
 	}
 	switch {
+	case a.oldShards && c.IsCommand:
+		return c.HandBack("is not a query")
 	case a.groupsOnly && c.Home == 0:
 		return c.HandBack("is not a group's")
 	case len(c.Routes) > 0:

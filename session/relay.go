@@ -122,6 +122,7 @@ func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() err
 		ReadOnly: known.readOnly, Reads: c.Plan.ReadOnly, Fixed: known.isolation != ReadCommitted, Settings: r.settings(),
 		Gated: s.host.gates.Closed(1<<tablelock.AccessShare | 1<<tablelock.RowShare | 1<<tablelock.RowExclusive),
 	}
+	c.Request.OutsideBlock = c.IsCommand && !s.routines.inBlock()
 	env.Relay = c
 	err := query()
 	if c.Heard || relay.IsRefusal(err) { // not by a plain EXPLAIN, nor yet for rows that stream

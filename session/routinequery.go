@@ -43,7 +43,13 @@ func (q *routineQuery) RunForLoop(ctx context.Context) (*plpgsql.Result, error) 
 }
 
 // inBlock reports whether the client's transaction keeps routines from ending it.
-func (h *routineHost) inBlock() bool { return h.session.tx.state != implicit || h.session.tx.several }
+func (h *routineHost) inBlock() bool {
+	s := h.session
+	if s.standIn.active { // the router's transaction may be a block although the client's is none
+		return !s.standIn.request.OutsideBlock
+	}
+	return s.tx.state != implicit || s.tx.several
+}
 
 func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, error) {
 	s := q.host.session

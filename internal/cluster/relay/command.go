@@ -35,5 +35,9 @@ func (c *Command) Prepare(cat *catalog.Catalog) *Statement {
 	}
 	arguments := slices.DeleteFunc(slices.Clone(c.Arguments), cannotBeKey)
 	called := calls{schema: c.Schema, arguments: arguments, draws: map[types.OID]int{}}
-	return assemble(q, &Scope{}, called, cat, func() string { return c.Text })
+	st := assemble(q, &Scope{}, called, cat, func() string { return c.Text })
+	if st != nil {
+		st.IsCommand = true
+	}
+	return st
 }

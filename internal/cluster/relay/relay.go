@@ -52,6 +52,8 @@ type Request struct {
 	Reads bool `json:"reads,omitempty"`
 	// Fixed says that the transaction has one snapshot, at which the statements of routines read too.
 	Fixed bool `json:"fixed,omitempty"`
+	// OutsideBlock says that the statement is a Command, and that its client is in no transaction block.
+	OutsideBlock bool `json:"outsideBlock,omitempty"`
 	// Gated are the tables whose users must first queue behind a LOCK TABLE, on the router.
 	Gated []types.OID `json:"gated,omitempty"`
 	Loans []Loan      `json:"loans,omitempty"`

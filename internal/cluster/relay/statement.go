@@ -35,6 +35,8 @@ type Statement struct {
 	Held bool
 	// Routines says that the plan calls routines or fires triggers that may run statements.
 	Routines bool
+	// IsCommand says that it is a Command.
+	IsCommand bool
 
 	draws map[types.OID]int // values that the plan itself is expected to draw, by sequence
 }
