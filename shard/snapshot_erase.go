@@ -108,10 +108,7 @@ func erase(ctx context.Context, s *Shard, request shardproto.Erasure) (done shar
 	} else if err != nil {
 		return done, err
 	}
-	copied, err := s.Stores.hasCopies()
-	if copied {
-		e.keep("a base backup for a standby", "Wait until two minutes after its end, or an hour if it was interrupted or this node has restarted")
-	}
+	err = e.noteCopies()
 	if done.Horizon < needed && len(e.keepers) == 0 {
 		e.keep("a change of primary", "Wait a minute")
 	}
@@ -123,6 +120,22 @@ func (e *erasure) keep(name, remedy string) {
 	if k := (shardproto.Keeper{Name: name, Remedy: remedy}); !slices.Contains(e.keepers, k) {
 		e.keepers = append(e.keepers, k)
 	}
+}
+
+// noteCopies notes the stores beside the one in use, which an erasure does not rewrite.
+func (e *erasure) noteCopies() error {
+	copied, err := e.s.Stores.hasCopies()
+	if err != nil {
+		return err
+	}
+	if copied {
+		e.keep("a base backup for a standby", "Wait until two minutes after its end, or an hour if it was interrupted or this node has restarted")
+	}
+	aside, err := e.s.opts.Integrity.HasSetAside()
+	if aside {
+		e.keep("a damaged store in the directory set-aside", "Delete that directory unless it has commits that a failover has lost")
+	}
+	return err
 }
 
 // reader names what may keep former files of the store.

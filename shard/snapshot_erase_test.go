@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/types"
 )
@@ -102,6 +104,26 @@ func TestVacuumFullNamesWhatKeepsRows(t *testing.T) {
 		reader.run("COMMIT")
 		if got := db.keepers(t, "v"); got != "" || db.filesWithLeaver(t) != nil {
 			t.Errorf("after that snapshot: %q, %v", got, db.filesWithLeaver(t))
+		}
+	})
+}
+
+// A damaged store that was set aside keeps its rows until an operator deletes it.
+func TestVacuumFullNamesFilesSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		files, err := integrity.Open(fs, "data", slog.New(slog.DiscardHandler))
+		succeed(t, err)
+		db := sqlOn(t, openSlots(t, fs, testSlots, func(o *Options) { o.Integrity = files }))
+		defer closeShard(t, db.Shard)
+		db.session().run("CREATE TABLE v (k int PRIMARY KEY)")
+		succeed(t, fs.MkdirAll("data/set-aside/20000101T000000.000/db", 0o700))
+		if got := db.keepers(t, "v"); !strings.Contains(got, "set-aside") {
+			t.Errorf("beside a damaged store: %q", got)
+		}
+		succeed(t, fs.RemoveAll("data/set-aside"))
+		if got := db.keepers(t, "v"); got != "" {
+			t.Errorf("after its deletion: %q", got)
 		}
 	})
 }

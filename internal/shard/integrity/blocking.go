@@ -64,6 +64,18 @@ func (m *Monitor) SetAside(names []string) error {
 	return m.finishMove(f)
 }
 
+// HasSetAside reports whether files that were set aside are still on the disk.
+func (m *Monitor) HasSetAside() (bool, error) {
+	if m == nil {
+		return false, nil
+	}
+	names, err := m.fs.List(m.path(asideDir))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	return len(names) > 0, err
+}
+
 func (m *Monitor) finishMove(f finding) error {
 	if len(f.Moving) == 0 {
 		return nil

@@ -110,6 +110,8 @@ func TestErasureAfterBaseBackup(t *testing.T) {
 
 func namesBaseBackup(warning string) bool { return strings.Contains(warning, "a base backup") }
 
+func namesSetAside(text string) bool { return strings.Contains(text, "set-aside") }
+
 // TestErasureAfterComparison erases rows right after a comparison of the nodes, however that has ended.
 func TestErasureAfterComparison(t *testing.T) {
 	for name, compare := range map[string]func(*scenario){

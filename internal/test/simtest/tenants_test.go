@@ -238,7 +238,8 @@ func (t *tenants) checkErasure(ctx context.Context, conn *pgconn.PgConn) error {
 	if err != nil || slices.ContainsFunc(warnings, namesBaseBackup) { // which may last an hour
 		return err
 	}
-	if warnings != nil { // the snapshots of a killed router are held for a while
+	setAside := slices.ContainsFunc(warnings, namesSetAside) // those files stay, but all others must be erased
+	if warnings = slices.DeleteFunc(warnings, namesSetAside); len(warnings) > 0 { // the snapshots of a killed router are held for a while
 		return fmt.Errorf("VACUUM FULL warns: %q", warnings)
 	}
 	var secrets []string
@@ -252,7 +253,11 @@ func (t *tenants) checkErasure(ctx context.Context, conn *pgconn.PgConn) error {
 		if !slices.ContainsFunc(serving, func(r []string) bool { return r[0] == fmt.Sprint(m.group.id) }) {
 			continue
 		}
-		if found := m.filesWith(secrets...); found != nil {
+		found := m.filesWith(secrets...)
+		if setAside {
+			found = slices.DeleteFunc(found, namesSetAside)
+		}
+		if len(found) > 0 {
 			s.fail("after an erasure, %v", found)
 		}
 	}
