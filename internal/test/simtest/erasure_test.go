@@ -110,6 +110,8 @@ func TestErasureAfterBaseBackup(t *testing.T) {
 
 func namesBaseBackup(warning string) bool { return strings.Contains(warning, "a base backup") }
 
+func namesComparison(warning string) bool { return strings.Contains(warning, "helios verify") }
+
 func namesSetAside(text string) bool { return strings.Contains(text, "set-aside") }
 
 // TestErasureAfterComparison erases rows right after a comparison of the nodes, however that has ended.
@@ -177,7 +179,7 @@ func TestErasureBesideComparison(t *testing.T) {
 			defer time.AfterFunc(58*time.Second, func() { c.net.Partition(nodes[0].name, nodes[2].name, false) }).Stop()
 			time.Sleep(21 * time.Second)
 			warnings, err := c.w.erase(c.t.Context(), other, "t0")
-			if err != nil || len(warnings) == 0 || !strings.Contains(warnings[0], "helios verify") {
+			if err != nil || len(warnings) == 0 || !namesComparison(warnings[0]) {
 				c.t.Errorf("VACUUM FULL: %q, %v", warnings, err)
 			}
 		})()

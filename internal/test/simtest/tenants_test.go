@@ -235,6 +235,9 @@ func (t *tenants) checkErasure(ctx context.Context, conn *pgconn.PgConn) error {
 		return nil
 	}
 	warnings, err := t.w.erase(ctx, conn, tenantTables)
+	if slices.ContainsFunc(warnings, namesComparison) { // further tries would outlast a state that nobody has ended
+		s.fail("a comparison that has ended keeps rows: %q", warnings)
+	}
 	if err != nil || slices.ContainsFunc(warnings, namesBaseBackup) { // which may last an hour
 		return err
 	}
