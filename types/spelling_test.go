@@ -2,6 +2,7 @@ package types
 
 import (
 	"bytes"
+	"encoding/hex"
 	"testing"
 )
 
@@ -42,6 +43,33 @@ func TestSpellings(t *testing.T) {
 			if got := ToText(typ, copied); got != c.spelled {
 				t.Errorf("copy %d: got %q, want %q", i, got, c.spelled)
 			}
+		}
+	}
+}
+
+// TestStoredSpellings fixes the bytes of rows with spellings, which every later release must read.
+func TestStoredSpellings(t *testing.T) {
+	for _, c := range []struct {
+		oid          OID
+		text, stored string
+	}{
+		{BPCharOID, "é  ", "01010004c3a92020"},
+		{NumRangeOID, "[0.00,10.10]", "01010017020128030101280481010b0b00010200020009000000ff"},
+		{MultirangeOf(NumRangeOID), "{(,1.0),[2,3.25)}", "010100284200012804810102000001280481010300010128048101041a000000000100000002000d000000ff"},
+		{CubeOID, "(1, 4),(2, -0)", "01010023bff00000000000008000000000000000c000000000000000c010000000000000000500"},
+	} {
+		columns := []Type{T(c.oid)}
+		v, err := ParseText(columns[0], c.text, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := hex.EncodeToString(AppendRow(nil, columns, Row{v})); got != c.stored {
+			t.Errorf("%q is stored as %s, want %s", c.text, got, c.stored)
+		}
+		stored, _ := hex.DecodeString(c.stored)
+		row := make(Row, 1)
+		if _, err := DecodeRow(row, stored, columns, nil); err != nil || ToText(columns[0], row[0]) != c.text {
+			t.Errorf("%s is not read as %q: %v", c.stored, c.text, err)
 		}
 	}
 }
