@@ -19,7 +19,7 @@ import (
 type relayer struct {
 	session *Session
 	unit    placement.Unit // of the last statement that a shard has answered
-	encoded struct {   // relay.Request.Settings, and of which
+	encoded struct {       // relay.Request.Settings, and of which
 		values *values
 		text   string
 	}

@@ -241,7 +241,7 @@ func (t *tenants) checkErasure(ctx context.Context, conn *pgconn.PgConn) error {
 	if err != nil || slices.ContainsFunc(warnings, namesBaseBackup) { // which may last an hour
 		return err
 	}
-	setAside := slices.ContainsFunc(warnings, namesSetAside) // those files stay, but all others must be erased
+	setAside := slices.ContainsFunc(warnings, namesSetAside)                      // those files stay, but all others must be erased
 	if warnings = slices.DeleteFunc(warnings, namesSetAside); len(warnings) > 0 { // the snapshots of a killed router are held for a while
 		return fmt.Errorf("VACUUM FULL warns: %q", warnings)
 	}
