@@ -9,8 +9,8 @@ import (
 
 // formerLength returns the common type of some values as release 0.6.0 chooses it, if Env.FormerLengths asks for that:
 // character(n) keeps its n beside literals that fit it.
-func (k *block) formerLength(common types.Type, list []types.Type, values []ir.Expr) types.Type {
-	if !k.b.env.FormerLengths || common.OID != types.BPCharOID {
+func formerLength(env *Env, common types.Type, list []types.Type, values []ir.Expr) types.Type {
+	if !env.FormerLengths || common.OID != types.BPCharOID {
 		return common
 	}
 	typed := slices.Compact(slices.DeleteFunc(slices.Clone(list), func(t types.Type) bool { return t.OID == types.UnknownOID }))

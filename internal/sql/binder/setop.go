@@ -31,7 +31,7 @@ func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 		if typs[i], err = commonType(both, name); err != nil {
 			return nil, err
 		}
-		typs[i] = k.formerLength(typs[i], both, append(outputExprs(left, i), outputExprs(right, i)...))
+		typs[i] = formerLength(&k.b.env, typs[i], both, append(outputExprs(left, i), outputExprs(right, i)...))
 	}
 	if left, err = k.coerceOutput(left, typs, name); err != nil {
 		return nil, err
