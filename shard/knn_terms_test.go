@@ -281,3 +281,40 @@ func TestOrderIsBuiltUnderLoad(t *testing.T) {
 		s.same(fmt.Sprintf("SELECT id FROM v WHERE tenant = %d ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 500", tenant))
 	}
 }
+
+// TestOrderOfLongLists holds that a row with any number of values is found by each of them, and is coded once.
+func TestOrderOfLongLists(t *testing.T) {
+	const rows, matches = 1200, 20
+	fs := syncedRoot(t)
+	db := openWithCache(t, fs)
+	defer func() { closeShard(t, db.Shard) }()
+	s := db.session()
+	s.run(fmt.Sprintf(`CREATE TABLE v (id int PRIMARY KEY, n int, readers int[], e vector(8));
+		INSERT INTO v SELECT g, 0, ARRAY(SELECT (g * 31 + i * 167) %% 10000 FROM generate_series(1, CASE WHEN g %% 9 = 0 THEN 3 ELSE 70 END) i), %s
+		FROM generate_series(1, %d) g`, scattered, rows))
+	search := func(reader int) string {
+		return fmt.Sprintf("SELECT id FROM v WHERE readers && '{%d, %d}' ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 20", reader, reader+5000)
+	}
+	s.expectOrder(search(7), "(readers)", matches)
+	old := db.session()
+	old.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM v WHERE id = 1")
+	for reader, write := range []string{
+		"UPDATE v SET n = 1 WHERE id % 3 = 0",
+		"UPDATE v SET readers = readers[:2] WHERE id % 5 = 0",
+		"UPDATE v SET readers = readers || ARRAY(SELECT generate_series(id, id + 70)) WHERE id < 30",
+		"UPDATE v SET e = CASE WHEN id % 2 = 0 THEN e * '[1,-1,1,1,-1,1,1,1]' END WHERE id % 7 = 0",
+		"DELETE FROM v WHERE id % 11 = 0",
+	} {
+		s.run(write)
+		s.awaitOrdered(search(reader))
+		s.same(search(reader))
+		old.same(search(reader))
+	}
+	old.run("COMMIT")
+	closeShard(t, db.Shard)
+	db = openWithCache(t, fs)
+	s = db.session()
+	s.awaitOrdered(search(20))
+	s.same(search(20))
+	s.same("SELECT id FROM v ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 20")
+}

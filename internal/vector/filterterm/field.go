@@ -26,7 +26,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -42,15 +41,13 @@ type Field struct {
 type Key uint64
 
 const (
-	// Unknown is the only key of a row whose values cannot be computed, or are more than ValuesMax. Every term
-	// admits such a row.
+	// Unknown is the only key of a row whose values cannot be computed. Every term admits such a row.
 	Unknown Key = 0
 	// Absent is the only key of a row without a value.
 	Absent Key = 1
+	// Reserved and the key after it are those of no row or term.
+	Reserved Key = 2
 )
-
-// ValuesMax is the most keys that a row has.
-var ValuesMax = threshold.Of("filterterm.ValuesMax", 64, 1, 4)
 
 // Term says that a field has one of some values.
 type Term struct {
@@ -116,7 +113,7 @@ func (f Field) AppendKeys(dst []Key, column types.Value) []Key {
 	switch keys = distinct(keys); {
 	case len(keys) == 0:
 		return append(dst, Absent)
-	case len(keys) > ValuesMax || keys[0] == Unknown:
+	case keys[0] == Unknown:
 		return append(dst, Unknown)
 	}
 	return append(dst, keys...)
@@ -209,7 +206,7 @@ func valueKey(v types.Value) Key {
 // hash is cryptographic, so that one tenant cannot put its rows among those of another.
 func hash(value []byte) Key {
 	sum := sha256.Sum256(value)
-	return max(Key(binary.BigEndian.Uint64(sum[:])), Absent+1)
+	return max(Key(binary.BigEndian.Uint64(sum[:])), Reserved+2)
 }
 
 func distinct(keys []Key) []Key {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -102,14 +101,9 @@ func TestTermsOfSpellings(t *testing.T) {
 func TestKeysOfRows(t *testing.T) {
 	field := Field{json: true}.below("k")
 	x, one := field.textKey("x"), field.textKey("1")
-	tooMany := "0"
-	for i := range ValuesMax {
-		tooMany += ", " + strconv.Itoa(i+1)
-	}
 	for document, want := range map[string][]Key{
 		`{"k": "x"}`: {x}, `{"k": 1, "k": "x"}`: {x}, `[{"k": [1.0, ["1e0"]]}]`: {one}, `{"k": {"x": 2}}`: {x},
 		`{"a": {"k": 1}}`: {Absent}, `{"k": []}`: {Absent}, `{"k": "x", "a": "\u0000"}`: {Unknown}, `{"k"`: {Unknown},
-		`{"k": [` + tooMany + `]}`: {Unknown},
 	} {
 		if got := field.AppendKeys(nil, types.Text(document)); !slices.Equal(got, want) {
 			t.Errorf("%s has the keys %x, want %x", document, got, want)

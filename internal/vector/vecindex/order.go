@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/base/threshold"
@@ -28,6 +29,7 @@ type Ordered struct {
 	sampled int // the weight of the vectors that Sample has got
 	cache   orderCache
 	digests digestCache
+	bare    atomic.Bool // see MayHaveBare
 
 	write sync.Mutex // serializes changes of the chunks; taken before mu
 	mu    struct {
@@ -130,10 +132,12 @@ func (o *Ordered) AppendCoded(dst []byte, m Member) []byte {
 	return o.c.appendRecord(appendEntry(dst, FirstList, k), fine, k.square)
 }
 
-// AddCoded is Add for a result of AppendCoded.
+// AddCoded is Add for a result of AppendCoded or AppendBare.
 func (o *Ordered) AddCoded(key, coded []byte) {
-	record := len(coded) - o.c.recordBytes()
-	_, k, _ := o.c.readEntry(coded[codedHeader:record])
+	k, record := o.c.codesOf(coded)
+	if len(coded) == codedHeader {
+		o.bare.Store(true)
+	}
 	o.write.Lock()
 	defer o.write.Unlock()
 	c := o.mu.chunks[o.position(key)]
@@ -143,7 +147,7 @@ func (o *Ordered) AddCoded(key, coded []byte) {
 	if cap(next.fine)-len(next.fine) < o.c.recordBytes() { // the small steps of append would copy it five times
 		next.fine = slices.Grow(next.fine, len(next.fine))
 	}
-	next.fine = append(next.fine, coded[record:]...)
+	next.fine = append(next.fine, record...)
 	next.encode(next.len()-1, k)
 	o.cache.count(next.bytes() - c.recent.bytes())
 	o.mu.Lock()
@@ -379,8 +383,8 @@ func (o *Ordered) divide(c *chunk, members []place) (out []*chunk) {
 				n++
 			}
 		}
-		next := &chunk{from: from, packed: newPacked(members[:n], o.c, o.c.wantsCentre(members[:n]))}
-		if p := next.packed; p != nil && p.centred {
+		next := &chunk{from: from, packed: newPacked(members[:n], o.c, o.c.formOf(members[:n]))}
+		if p := next.packed; p != nil && p.form == centredRun {
 			o.recentre(new(p.layOver(p.coarse.cached(), o.c)), members[:n])
 		}
 		for _, p := range members[:n] {

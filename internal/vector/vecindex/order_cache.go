@@ -188,9 +188,13 @@ func (p *orderCache) deleteRetired() {
 // whole returns a packed run with its fine records, and caches nothing.
 func (o *Ordered) whole(p *packed) (r run, err error) {
 	coarse, err := o.cache.contents(&p.coarse, p.coarseBytes(o.c))
-	if err == nil {
+	switch {
+	case err != nil:
+	case p.form == bareRun:
+		r = p.layOver(coarse, o.c).withZeroCodes(o.c)
+	default:
 		r = p.layOver(coarse, o.c)
-		r.fine, err = o.cache.contents(&p.fine, p.rows*o.c.recordBytes())
+		r.fine, err = o.cache.contents(&p.fine, p.fineBytes(o.c))
 	}
 	return r, cmp.Or(o.cache.failed(), err)
 }

@@ -103,7 +103,7 @@ func (o *Ordered) saveChunk(w checkpointWriter, c *chunk) {
 	for i := range members {
 		members[i] = place{&recent, i}
 	}
-	added := newPacked(members, o.c, false) // only for its layout, since they are not sorted
+	added := newPacked(members, o.c, plainRun) // only for its layout, since they are not sorted
 	if w.shape(added); added != nil {
 		_, _ = w.Write(added.coarse.cached()) // Flush reports the errors
 		_, _ = w.Write(added.fine.cached())
@@ -146,6 +146,7 @@ func (o *Ordered) Load(from io.Reader) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.mu.chunks, o.mu.floor = chunks, floor
+	o.bare.Store(slices.ContainsFunc(chunks, (*chunk).hasBare))
 	return nil
 }
 
@@ -186,20 +187,13 @@ func (w checkpointWriter) text(s string) {
 	_, _ = w.WriteString(s)
 }
 
-// centredFlag is added to the greatest kind in the shape of a run with its own centre.
-const centredFlag = 16
-
 // shape writes the sizes of a packed run, which may be nil.
 func (w checkpointWriter) shape(p *packed) {
 	if p == nil {
 		w.numbers(0)
 		return
 	}
-	flags := uint64(p.worst)
-	if p.centred {
-		flags |= centredFlag
-	}
-	w.numbers(uint64(p.rows), uint64(p.keyBytes), flags)
+	w.numbers(uint64(p.rows), uint64(p.keyBytes), uint64(p.worst)+uint64(p.form))
 }
 
 // checkpointReader keeps its first error, and returns zeros after it.
@@ -231,5 +225,6 @@ func (r *checkpointReader) shape() *packed {
 		return nil
 	}
 	keyBytes, flags := int(r.number()), r.number()
-	return &packed{rows: rows, keyBytes: keyBytes, worst: memberKind(flags &^ centredFlag), centred: flags&centredFlag != 0}
+	form := runForm(flags) & (centredRun | bareRun)
+	return &packed{rows: rows, keyBytes: keyBytes, worst: memberKind(flags - uint64(form)), form: form}
 }

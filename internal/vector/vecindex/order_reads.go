@@ -139,7 +139,7 @@ func (o *Ordered) refill() error {
 	runs := o.packedRuns()
 	for kind := range 2 {
 		for _, r := range runs {
-			b, size := r.blobs()[kind], [2]int{r.coarseBytes(o.c), r.rows * o.c.recordBytes()}[kind]
+			b, size := r.blobs()[kind], [2]int{r.coarseBytes(o.c), r.fineBytes(o.c)}[kind]
 			if b.cached() != nil {
 				continue
 			}

@@ -40,6 +40,7 @@ const (
 	measurableMember memberKind = iota
 	voidMember                  // its distance is NULL or NaN
 	misfitMember                // it has other dimensions, so its distance is an error
+	bareMember                  // see order_bare.go
 )
 
 func (r *run) len() int { return len(r.infos) }
@@ -141,30 +142,51 @@ func (r *run) encode(at int, k code) {
 type packed struct {
 	rows, keyBytes int
 	worst          memberKind // the greatest among its members
-	centred        bool       // it has its own centre
+	form           runForm
 	coarse, fine   blob
 
 	newest atomic.Uint64 // the greatest time of its members; 0 after a restore, until Ordered.sorted has read them
 }
 
+// runForm says what a packed run's one-bit codes are relative to. A checkpoint adds it to the greatest memberKind.
+type runForm uint8
+
+const (
+	plainRun   runForm = 0  // the Ordered's centre
+	centredRun runForm = 16 // its own centre
+	bareRun    runForm = 32 // it has no codes
+)
+
+func (c *coder) formOf(members []place) runForm {
+	switch {
+	case allBare(members):
+		return bareRun
+	case c.wantsCentre(members):
+		return centredRun
+	}
+	return plainRun
+}
+
 // newPacked returns a packed run of sorted members, or nil if there are none.
 // The caller must recentre one that is centred.
-func newPacked(members []place, c *coder, centred bool) *packed {
+func newPacked(members []place, c *coder, form runForm) *packed {
 	if len(members) == 0 {
 		return nil
 	}
-	p, words, size := &packed{rows: len(members), centred: centred}, c.size/64, c.recordBytes()
+	p, words, size := &packed{rows: len(members), form: form}, c.size/64, c.recordBytes()
 	for _, m := range members {
 		p.keyBytes += len(m.key(m.at))
 		p.worst = max(p.worst, m.infos[m.at].kind)
 	}
-	coarse, fine := aligned(p.coarseBytes(c)), aligned(p.rows*size)
+	coarse, fine := aligned(p.coarseBytes(c)), aligned(p.fineBytes(c))
 	r := p.layOver(coarse, c)
 	r.keys = r.keys[:0]
 	for i, m := range members {
-		copyLane(r.codes, i, m.codes, m.at, words)
-		copyLane(r.factors, i, m.factors, m.at, int(distance.Factors))
-		copy(fine[i*size:], m.fine[m.at*size:][:size])
+		if form != bareRun {
+			copyLane(r.codes, i, m.codes, m.at, words)
+			copyLane(r.factors, i, m.factors, m.at, int(distance.Factors))
+			copy(fine[i*size:], m.fine[m.at*size:][:size])
+		}
 		r.keys, r.infos[i] = append(r.keys, m.key(m.at)...), m.infos[m.at]
 		r.infos[i].end = uint32(len(r.keys))
 	}
@@ -182,10 +204,26 @@ func (p *packed) bytes() int64 {
 	return int64(len(*p.coarse.data.Load()) + len(*p.fine.data.Load()))
 }
 
+// lanes returns the number of members for which the run has space for one-bit codes.
+func (p *packed) lanes() int {
+	if p.form == bareRun {
+		return 0
+	}
+	return inGroups(p.rows)
+}
+
+// fineBytes returns the size of the fine blob. That of a bare run is a placeholder, since no blob is empty.
+func (p *packed) fineBytes(c *coder) int {
+	if p.form == bareRun {
+		return recordTrailer
+	}
+	return p.rows * c.recordBytes()
+}
+
 // codeBytes returns the size of the centre, codes and factors, with which the coarse blob begins.
 func (p *packed) codeBytes(c *coder) int {
-	bytes := inGroups(p.rows) * (c.size/8 + 4*int(distance.Factors))
-	if p.centred {
+	bytes := p.lanes() * (c.size/8 + 4*int(distance.Factors))
+	if p.form == centredRun {
 		bytes += 4 * c.centreFloats()
 	}
 	return bytes
@@ -198,11 +236,11 @@ func (p *packed) coarseBytes(c *coder) int {
 // layOver returns a run whose arrays alias data, the bytes of p's coarse blob. They are in native byte order, since
 // only this node reads them.
 func (p *packed) layOver(data []byte, c *coder) (r run) {
-	if p.centred {
+	if p.form == centredRun {
 		r.centre, data = carve[float32](data, c.centreFloats())
 	}
-	r.codes, data = carve[uint64](data, inGroups(p.rows)*c.size/64)
-	r.factors, data = carve[float32](data, inGroups(p.rows)*int(distance.Factors))
+	r.codes, data = carve[uint64](data, p.lanes()*c.size/64)
+	r.factors, data = carve[float32](data, p.lanes()*int(distance.Factors))
 	r.infos, r.keys = carve[memberInfo](data, p.rows)
 	return r
 }

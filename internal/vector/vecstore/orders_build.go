@@ -29,6 +29,7 @@ var (
 type memberBuffers struct {
 	vector []float32
 	coded  []byte
+	bare   []byte
 }
 
 func (r *order) newBuffers() *memberBuffers {
@@ -48,8 +49,13 @@ func (r *order) code(v storage.Version, b *memberBuffers, f func(key, coded []by
 	r.units.add(v.Key, 1)
 	member := vecindex.Member{RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector}
 	b.coded = r.codes.AppendCoded(b.coded[:0], member)
+	b.bare = vecindex.AppendBare(b.bare[:0], member)
 	for i := 0; i < len(keys) && err == nil; i++ {
-		err = f(keys[i], b.coded)
+		if r.layout.isPosting(keys[i]) {
+			err = f(keys[i], b.bare)
+		} else {
+			err = f(keys[i], b.coded)
+		}
 	}
 	return err
 }

@@ -83,7 +83,7 @@ func (l *orderLayout) fingerprint(columns int) []byte {
 		}
 	}
 	if len(l.Fields) > 0 {
-		fmt.Fprint(h, filterterm.ValuesMax)
+		fmt.Fprint(h, "postings", copiesMax)
 	}
 	return h.Sum(nil)
 }

@@ -121,18 +121,22 @@ func (l *orderLayout) positions(v storage.Version) ([][]byte, error) {
 	return [][]byte{e.Key[tablecodec.IndexPrefixBytes:]}, nil
 }
 
-// fieldPositions returns the row's key after each combination of its fields' keys, and at most filterterm.ValuesMax.
+// fieldPositions returns the row's key after each combination of its fields' keys, as postings if they are more than
+// copiesMax. A field that would multiply several keys beyond that counts as unknown.
 func fieldPositions(fields []filterterm.Field, row types.Row, rowKey []byte) [][]byte {
 	out := [][]byte{nil}
 	for _, f := range fields {
 		keys := f.AppendKeys(nil, row[f.Column])
-		if len(out)*len(keys) > filterterm.ValuesMax {
+		if len(out)*len(keys) > max(copiesMax, len(out), len(keys)) {
 			keys = []filterterm.Key{filterterm.Unknown}
 		}
 		out = extended(out, keys)
 	}
 	for i := range out {
 		out[i] = append(out[i], rowKey...)
+	}
+	if len(out) > copiesMax {
+		return asPostings(out, rowKey)
 	}
 	return out
 }

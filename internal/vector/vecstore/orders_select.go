@@ -62,10 +62,8 @@ func (o Order) Ranges(terms []filterterm.Term) (ranges []vecindex.KeyRange, serv
 	return ranges, served
 }
 
-// Estimate returns Selection.Rows for some ranges.
-func (o Order) Estimate(ranges []vecindex.KeyRange) int {
-	return o.r.codes.Select(slices.Clone(ranges)).Rows
-}
+// Estimate returns the size of a selection of some ranges, in members that are scanned in sequence.
+func (o Order) Estimate(ranges []vecindex.KeyRange) int { return o.r.estimate(ranges) }
 
 // Rows estimates the rows of the table, as the order's members and the versions that it has yet to read.
 func (o Order) Rows() int { return o.r.members() + int(o.r.notes.count.Load()) }
@@ -118,6 +116,9 @@ func (o Order) selectIf(ranges []vecindex.KeyRange, listMissing func(*Selection)
 	if !listMissing(sel) || r.notes.lost.Load() {
 		return nil
 	}
-	sel.Selection = r.codes.Select(ranges)
+	var err error
+	if sel.Selection, err = r.selectCoded(ranges); err != nil { // the order's next Tidy reports a failed read
+		return nil
+	}
 	return sel
 }
