@@ -19,14 +19,14 @@ func (c *scenario) loadWide() {
 func TestMovesRunSideBySide(t *testing.T) {
 	play(t, 3, ha.SemiSync, func(c *scenario) {
 		c.loadWide()
-		c.run("CALL helios.set_weight(3, 0)")
+		c.run("CALL helios.set_weight(3, 0, max_mb_per_second => 1)") // or a move may end between two polls
 		c.await(runningMoves, "2")
 		c.run("CALL helios.reshard_pause()")
 		time.Sleep(5 * time.Second)
 		c.expect(runningMoves, "2")
 		crashRouters.begin(c.sim, nil, c.rng)()
 		c.reconnect(1)
-		c.run("CALL helios.reshard_resume()")
+		c.run("CALL helios.reshard_limit(NULL)", "CALL helios.reshard_resume()")
 		c.await("SELECT state, error, adaptive, max_mb_per_second, mb_per_second > 0, seconds_left"+lastJob, "done||t|0|t|")
 		c.expect("SELECT count(*), count(*) FILTER (WHERE shard = 3) FROM wide JOIN helios.slots ON slot = wide.helios_slot", "500|0")
 		c.expect(faultsOfCheck, "")
