@@ -20,7 +20,9 @@ func manualExamples(t *testing.T, router *server) {
 	}
 	blocks := map[string]string{}
 	for _, block := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
-		blocks[block[1]] = block[2]
+		if blocks[block[1]] == "" {
+			blocks[block[1]] = block[2]
+		}
 	}
 	exec1(t, router.connect(t), blocks["sql"])
 	t.Setenv("DATABASE_URL", router.url.String())
