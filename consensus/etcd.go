@@ -287,8 +287,10 @@ func difference(known map[string]int64, items []Item, rev int64) []Item {
 	return news
 }
 
-func (s *etcdStore) Members(ctx context.Context) ([]Member, error) {
-	resp, err := s.client.MemberList(ctx)
+func (s *etcdStore) Members(ctx context.Context) ([]Member, error) { return s.voters(ctx) }
+
+func (s *etcdStore) voters(ctx context.Context, options ...clientv3.OpOption) ([]Member, error) {
+	resp, err := s.client.MemberList(ctx, options...)
 	if err != nil {
 		return nil, fmt.Errorf("consensus: members: %w", err)
 	}

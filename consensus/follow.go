@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // MemberRefresh is how often a client made by Follow reads the list of members.
@@ -34,33 +38,55 @@ func (c Credentials) Follow(endpoints []string, cluster string, log *slog.Logger
 			}
 		})
 	})
-	m.threads.Go(func() {
-		known := slices.Clone(endpoints)
-		every(ctx, MemberRefresh, func(call context.Context) {
-			for _, endpoint := range m.endpoints(call) {
-				if slices.Contains(known, endpoint) {
-					continue
-				}
-				if one, err := c.dialOne([]string{endpoint}, cluster); err == nil {
-					known = append(known, endpoint)
-					m.add(one)
-					m.threads.Go(func() { m.touch(ctx, one) })
-				}
-			}
-		})
-	})
+	m.threads.Go(func() { m.learn(ctx, c, endpoints, cluster) })
 	return m, nil
 }
 
-// endpoints returns the client addresses of the members of a store that is not stale. It returns
-// none for a single member, which may be configured under another address than it advertises.
-func (m *members) endpoints(ctx context.Context) (endpoints []string) {
+// learn adds the members that join the store, until ctx ends.
+func (m *members) learn(ctx context.Context, c Credentials, endpoints []string, cluster string) {
+	known := slices.Clone(endpoints)
+	for retry.Tick(ctx, MemberRefresh) == nil {
+		for _, endpoint := range m.newEndpoints(ctx, known) {
+			if one, err := c.dialOne([]string{endpoint}, cluster); err == nil {
+				known = append(known, endpoint)
+				m.add(one)
+				m.threads.Go(func() { m.touch(ctx, one) })
+			}
+		}
+	}
+}
+
+// newEndpoints returns those of the endpoints that are not known. It first reads the current member's own list, which
+// takes one call and no quorum, and usually shows that there are none.
+func (m *members) newEndpoints(ctx context.Context, known []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, touchEvery)
+	defer cancel()
+	isKnown := func(endpoint string) bool { return slices.Contains(known, endpoint) }
+	list, err := hedged(ctx, m, func(s *etcdStore, ctx context.Context) ([]Member, error) {
+		return s.voters(ctx, clientv3.WithSerializable())
+	})
+	if err != nil || len(slices.DeleteFunc(clientAddresses(list), isKnown)) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(m.endpoints(ctx), isKnown)
+}
+
+// endpoints returns the clientAddresses of a store that is not stale.
+func (m *members) endpoints(ctx context.Context) []string {
 	s, err := m.responsive(ctx)
 	if err != nil {
 		return nil
 	}
 	list, err := s.Members(ctx)
-	if err != nil || len(list) < 2 {
+	if err != nil {
+		return nil
+	}
+	return clientAddresses(list)
+}
+
+// clientAddresses returns none for a single member, which may be configured under another address than it advertises.
+func clientAddresses(list []Member) (endpoints []string) {
+	if len(list) < 2 {
 		return nil
 	}
 	for _, member := range list {
@@ -73,7 +99,7 @@ func (m *members) endpoints(ctx context.Context) (endpoints []string) {
 // out to be stale or is current again.
 func (m *members) touch(ctx context.Context, one *etcdStore) {
 	stale, name := false, strings.Join(one.client.Endpoints(), ",")
-	every(ctx, touchEvery, func(ctx context.Context) {
+	m.keepProbing(ctx, touchEvery, func(ctx context.Context) error {
 		_, err := one.probe(ctx)
 		if errors.Is(err, ErrStale) && !stale {
 			_, err = one.Get(ctx, serialKey) // a follower may just lag
@@ -87,5 +113,6 @@ func (m *members) touch(ctx context.Context, one *etcdStore) {
 			stale = false
 			m.log.Info("the control store is current again", "observer", name)
 		}
+		return err
 	})
 }

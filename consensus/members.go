@@ -9,6 +9,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/heliosdb/helios/internal/base/retry"
 )
@@ -20,6 +21,8 @@ const (
 	// called to keep their connections ready.
 	probeEvery = 250 * time.Millisecond
 	touchEvery = time.Second
+	// soleEvery replaces both while there is one member, and its connection holds.
+	soleEvery = 5 * time.Second
 )
 
 // members is a Store over several members of an etcd that avoids those which do not answer. etcd's
@@ -29,6 +32,9 @@ const (
 // current member. A write is sent once, to a member that has just answered: a repeated
 // compare-and-set could report a conflict with itself.
 //
+// A sole member leaves no choice, and cannot be replaced without breaking its connection. While that
+// holds, writes need no probe, and the periodic ones are rare.
+//
 // Threads: one that probes the current member, and one for each member that calls it now and then.
 // Close waits for them.
 type members struct {
@@ -36,6 +42,8 @@ type members struct {
 	log     *slog.Logger
 	stop    context.CancelFunc
 	threads sync.WaitGroup
+	alone   context.Context // ends when a second member is added
+	joined  context.CancelFunc
 
 	mu struct {
 		sync.Mutex
@@ -52,6 +60,7 @@ func connectMembers(c Credentials, endpoints []string, cluster string, seen *hig
 		return nil, errors.New("consensus: no endpoints")
 	}
 	m := &members{seen: seen, stop: func() {}}
+	m.alone, m.joined = context.WithCancel(context.Background())
 	m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
 	for _, endpoint := range endpoints {
 		one, err := c.dialOne([]string{endpoint}, cluster)
@@ -68,6 +77,17 @@ func (m *members) add(one *etcdStore) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.all = append(m.mu.all, one)
+	if len(m.mu.all) > 1 {
+		m.joined()
+	}
+}
+
+// sole returns the only member if it is connected, and otherwise nil.
+func (m *members) sole() *etcdStore {
+	if all := m.all(); len(all) == 1 && all[0].client.ActiveConnection().GetState() == connectivity.Ready {
+		return all[0]
+	}
+	return nil
 }
 
 func (m *members) all() []*etcdStore {
@@ -88,7 +108,7 @@ func dialMembers(c Credentials, endpoints []string, cluster string) (Store, erro
 // start starts the threads, and returns the context that Close ends.
 func (m *members) start() (ctx context.Context) {
 	ctx, m.stop = context.WithCancel(context.Background())
-	m.threads.Go(func() { every(ctx, probeEvery, m.check) })
+	m.threads.Go(func() { m.keepProbing(ctx, probeEvery, m.check) })
 	for _, one := range m.all() {
 		m.threads.Go(func() { m.touch(ctx, one) })
 	}
@@ -97,22 +117,39 @@ func (m *members) start() (ctx context.Context) {
 
 // check restarts the watches if no member answers. etcd's client would resume them at their last
 // revision, which a store that was replaced meanwhile may not reach for days.
-func (m *members) check(ctx context.Context) {
-	if _, err := m.responsive(ctx); err != nil {
+func (m *members) check(ctx context.Context) error {
+	_, err := m.responsive(ctx)
+	if err != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.mu.depose()
 		m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
 	}
+	return err
 }
 
-// every calls f with pauses between until ctx ends. Each call has touchEvery at most.
-func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
-	for retry.Sleep(ctx, pause) == nil {
+// keepProbing calls probe once in each period until ctx ends, and rests after a success. Each call has touchEvery at most.
+func (m *members) keepProbing(ctx context.Context, period time.Duration, probe func(context.Context) error) {
+	for retry.Tick(ctx, period) == nil {
 		limited, cancel := context.WithTimeout(ctx, touchEvery)
-		f(limited)
+		err := probe(limited)
 		cancel()
+		if err == nil {
+			m.rest(ctx)
+		}
 	}
+}
+
+// rest waits for up to soleEvery while there is a sole member.
+func (m *members) rest(ctx context.Context) {
+	one := m.sole()
+	if one == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, retry.UntilTick(soleEvery))
+	defer cancel()
+	defer context.AfterFunc(m.alone, cancel)()
+	one.client.ActiveConnection().WaitForStateChange(ctx, connectivity.Ready)
 }
 
 // probe returns s if its member answers, has a leader and is not stale. The member asks no other for that.
@@ -200,9 +237,12 @@ func (m *members) Members(ctx context.Context) ([]Member, error) {
 }
 
 func (m *members) Swap(ctx context.Context, writes ...Write) (int64, error) {
-	s, err := m.responsive(ctx)
-	if err != nil {
-		return 0, fmt.Errorf("consensus: swap: %w", err)
+	s := m.sole()
+	if s == nil {
+		var err error
+		if s, err = m.responsive(ctx); err != nil {
+			return 0, fmt.Errorf("consensus: swap: %w", err)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeLimit)
 	defer cancel()
@@ -226,6 +266,7 @@ func (m *members) Watch(ctx context.Context, prefix string, fn func([]Item)) err
 
 func (m *members) Close() error {
 	m.stop()
+	m.joined()
 	m.threads.Wait()
 	var errs []error
 	for _, one := range m.all() {

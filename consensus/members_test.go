@@ -132,6 +132,7 @@ func TestReadBesideRemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		live, removed := new(etcdStore), new(etcdStore)
 		var m members
+		m.alone, m.joined = context.WithCancel(t.Context())
 		m.add(live)
 		m.add(removed)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
