@@ -34,7 +34,7 @@ func NewLock(store Store, name, holder string, ttl time.Duration) *Lock {
 // may be lost, and gives the lock back. It returns the error of work, or of ctx
 // if that ends before the lock is there; ErrLockLost if work has failed without it.
 func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) error {
-	rev, until, err := l.acquire(ctx)
+	last, until, err := l.acquire(ctx)
 	if err != nil {
 		return err
 	}
@@ -52,10 +52,10 @@ func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) er
 			}
 			l.release(ctx)
 			return err
-		case <-time.After(l.ttl / 4):
+		case <-time.After(retry.UntilTick(l.ttl / 4)): // the renewals of all locks then share a sync
 			sent := time.Now()
-			if next, ok := l.renew(held, rev); ok {
-				rev = next
+			if next, ok := l.renew(held, last); ok {
+				last = next
 				end.Reset(time.Until(sent.Add(l.ttl)))
 			}
 		}
@@ -66,7 +66,7 @@ func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) er
 var ErrLockLost = errors.New("consensus: lock lost")
 
 // acquire polls, because it must read the clock anyway when nothing changes.
-func (l *Lock) acquire(ctx context.Context) (rev int64, until time.Time, err error) {
+func (l *Lock) acquire(ctx context.Context) (last lockVersion, until time.Time, err error) {
 	var seen int64
 	var since time.Time
 	for {
@@ -82,14 +82,14 @@ func (l *Lock) acquire(ctx context.Context) (rev int64, until time.Time, err err
 				sent = time.Now()
 				rev, swapped, err := l.doc.Swap(ctx, l.next(doc.Renewal), at)
 				if swapped {
-					return rev, sent.Add(l.ttl), nil
+					return lockVersion{rev, doc.Renewal + 1}, sent.Add(l.ttl), nil
 				} else if err == nil {
 					continue
 				}
 			}
 		}
 		if retry.Sleep(ctx, l.ttl/4) != nil {
-			return 0, time.Time{}, ctx.Err()
+			return lockVersion{}, time.Time{}, ctx.Err()
 		}
 	}
 }
@@ -98,17 +98,31 @@ func (l *Lock) next(renewal uint64) lockDoc {
 	return lockDoc{Holder: l.holder, Renewal: renewal + 1, TTLms: l.ttl.Milliseconds()}
 }
 
+// lockVersion is a state of the lock's document that the holder has written.
+type lockVersion struct {
+	rev     int64
+	renewal uint64
+}
+
 // renew writes the next renewal. After an unknown outcome it finds its own
 // write at a later revision and goes on from there.
-func (l *Lock) renew(ctx context.Context, rev int64) (next int64, ok bool) {
+func (l *Lock) renew(ctx context.Context, last lockVersion) (next lockVersion, ok bool) {
 	ctx, stop := context.WithTimeout(ctx, l.ttl/2)
 	defer stop()
-	doc, at, err := l.doc.Load(ctx)
-	if err != nil || doc.Holder != l.holder || at < rev {
-		return 0, false
+	if next, ok = l.replace(ctx, last); ok {
+		return next, true
 	}
-	next, ok, err = l.doc.Swap(ctx, l.next(doc.Renewal), at)
-	return next, ok && err == nil
+	doc, at, err := l.doc.Load(ctx)
+	if err != nil || doc.Holder != l.holder || at < last.rev {
+		return lockVersion{}, false
+	}
+	return l.replace(ctx, lockVersion{at, doc.Renewal})
+}
+
+// replace writes the renewal that follows last, if that is still stored.
+func (l *Lock) replace(ctx context.Context, last lockVersion) (next lockVersion, ok bool) {
+	rev, ok, err := l.doc.Swap(ctx, l.next(last.renewal), last.rev)
+	return lockVersion{rev, last.renewal + 1}, ok && err == nil
 }
 
 // release gives the lock back if it can: else it runs out.
