@@ -176,6 +176,7 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 	options := s.pebbleOptions(opts, cache)
 	err := checkFormat(opts.Dir, options.Clone())
 	if err == nil {
+		options.Experimental.CompactionScheduler = newCompactionScheduler() // one serves one database
 		s.db, err = pebble.Open(opts.Dir, options)
 	}
 	if err != nil {
