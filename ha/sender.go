@@ -40,7 +40,7 @@ type sender struct {
 		moved chan struct{}
 	}
 	readUpTo  atomic.Uint64 // how far sendRecords has read the log; stored before it reads the commit LSN
-	busy      atomic.Bool   // a large batch was sent since announce last checked
+	busy      atomic.Bool   // streamPace has found the stream busy since announce last checked
 	sendToken chan struct{} // holds a token during a Send, which may wait for the standby's window
 	workers   sync.WaitGroup
 }
@@ -176,11 +176,32 @@ func (s *sender) writeLoop(ctx context.Context) {
 	}
 }
 
-// A stream is busy if it has sent a batch of at least busyRecords records within the last busyInterval.
+// A stream is busy for busyInterval after it has sent a batch of at least busyRecords records, or any batch while its
+// streamPace has busyScore.
 const (
 	busyRecords  = 3
+	busyScore    = 8
 	busyInterval = 5 * time.Millisecond
 )
+
+// streamPace notices clients that commit beside one another in quick succession, even if their groups are small, as
+// they are when few clients spread over several shards. A lone client never scores.
+type streamPace struct {
+	last  time.Time // of the last batch
+	score int       // each busyInterval without a batch halves it
+}
+
+// note counts a batch, and reports whether it makes the stream busy. overtakes says that an earlier one is not committed yet.
+func (p *streamPace) note(records int, overtakes bool, now time.Time) bool {
+	p.score >>= min(now.Sub(p.last)/busyInterval, busyScore)
+	p.last = now
+	if records > 1 || overtakes {
+		p.score = min(p.score+2, 2*busyScore)
+	} else {
+		p.score = max(p.score-1, 0)
+	}
+	return records >= busyRecords || p.score >= busyScore
+}
 
 // announce queues a heartbeat whenever the commit LSN advances, unless unsent records will carry the LSN. While the
 // stream is busy it does so at most once per busyInterval, since each batch of records carries the commit LSN
@@ -245,6 +266,7 @@ func (s *sender) sendRecordsFrom(ctx context.Context, from startSending) (err er
 	s.write.lsn = from.from
 	s.write.Unlock()
 	s.readUpTo.Store(uint64(from.from))
+	var pace streamPace
 	for {
 		lsn, records, err := reader.NextBytes(ctx, rpc.MaxBatchBytes)
 		if err != nil {
@@ -263,7 +285,8 @@ func (s *sender) sendRecordsFrom(ctx context.Context, from startSending) (err er
 		if err != nil {
 			return err
 		}
-		if s.node.metrics.replicated(records, time.Now()) >= busyRecords {
+		now := time.Now()
+		if pace.note(s.node.metrics.replicated(records, now), commit < lsn, now) {
 			s.busy.Store(true)
 		}
 	}
