@@ -85,3 +85,40 @@ func TestRun(t *testing.T) {
 		}
 	})
 }
+
+// A load in key order keeps its locks in a run while that has room, and logs only those that were asked for again.
+func TestLoadStaysInRun(t *testing.T) {
+	budget := NewBudget(1 << 30)
+	l, _ := overflowing(budget, 1<<20)
+	tx := New(1, nil, l, Options{})
+	key := func(i int) string { return fmt.Sprintf("r%015d", i) }
+	load := func(from, to int) {
+		t.Helper()
+		for ; from < to; from += 1000 {
+			keys := make([]string, 1000)
+			for i := range keys {
+				keys[i] = key(from + i)
+			}
+			if err := tx.LockNew(t.Context(), keys); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	load(0, 30_000)
+	if tx.Overflowed() || !l.HeldByOther(2, key(29_999), Share) {
+		t.Fatalf("overflowed: %v, or the last key is not locked", tx.Overflowed())
+	}
+	if err := tx.Lock(t.Context(), []byte(key(7)), Update, NoWait, 0); err != nil {
+		t.Fatal(err)
+	}
+	if logged := maps.Collect(l.requestedBy(tx.ID)); len(logged) > 2 || logged[key(7)] != Update {
+		t.Errorf("a prepare would log %d locks, and the requested one as %v", len(logged), logged[key(7)])
+	}
+	load(30_000, 40_000)
+	if !tx.Overflowed() || l.mu.runs[0].bytes > 1<<20 || !l.HeldByOther(2, key(39_999), Share) {
+		t.Errorf("overflowed: %v, with %d bytes in the run", tx.Overflowed(), l.mu.runs[0].bytes)
+	}
+	if tx.End(); budget.Held() != 0 || l.mu.bytes != 0 {
+		t.Errorf("%d bytes are left", l.mu.bytes)
+	}
+}
