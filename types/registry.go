@@ -26,6 +26,7 @@ type Info struct {
 
 var (
 	infoByOID  = make(map[OID]*Info, len(builtinTypes))
+	commonInfo [1 << 12]*Info // those of infoByOID with low OIDs: each value that is read or cast looks its type up
 	infoByName = make(map[string]*Info, len(builtinTypes))
 )
 
@@ -51,11 +52,17 @@ func init() {
 	for i := range builtinTypes {
 		infoByOID[builtinTypes[i].OID] = &builtinTypes[i]
 		infoByName[builtinTypes[i].Name] = &builtinTypes[i]
+		if oid := builtinTypes[i].OID; oid < OID(len(commonInfo)) {
+			commonInfo[oid] = &builtinTypes[i]
+		}
 	}
 }
 
 // Lookup finds a built-in, enumerated or composite type by its OID; nil if there is none.
 func Lookup(oid OID) *Info {
+	if oid < OID(len(commonInfo)) {
+		return commonInfo[oid]
+	}
 	if oid >= firstEnumOID || IsUserRange(oid&^1) {
 		return lookupEnum(oid)
 	}

@@ -148,12 +148,15 @@ func IntRange(oid OID) (least, greatest int64) {
 }
 
 func parseInt(oid OID, s string) (Value, error) {
-	body := trimSpace(s)
-	digits := strings.TrimLeft(body, "+-")
-	if len(body)-len(digits) > 1 || digits == "" || digitsEnd(digits, 0) != len(digits) {
-		return Null, badSyntax(oid.Name(), s)
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil {
+		body := trimSpace(s)
+		digits := strings.TrimLeft(body, "+-")
+		if len(body)-len(digits) > 1 || digits == "" || digitsEnd(digits, 0) != len(digits) {
+			return Null, badSyntax(oid.Name(), s)
+		}
+		n, err = strconv.ParseInt(body, 10, 64)
 	}
-	n, err := strconv.ParseInt(body, 10, 64)
 	least, greatest := IntRange(oid)
 	if err != nil || n < least || n > greatest {
 		return Null, Errorf("22003", "value \"%s\" is out of range for type %s", s, oid.Name())

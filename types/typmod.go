@@ -114,8 +114,8 @@ func Coerce(v Value, t Type, explicit bool) (Value, error) {
 	if v.IsNull() || t.Mod < 0 && t.OID != BPCharOID {
 		return v, nil
 	}
-	if elem := ElemOf(t.OID); elem != 0 && v.kind == KindArray {
-		return coerceArray(v, Type{elem, t.Mod}, explicit)
+	if v.kind == KindArray && IsArray(t.OID) {
+		return coerceArray(v, Type{ElemOf(t.OID), t.Mod}, explicit)
 	}
 	switch t.OID {
 	case VarcharOID:
