@@ -5,16 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/heliosdb/helios/types"
 )
 
 // binaryCopy reads the pieces of the binary format.
 type binaryCopy struct {
-	in   *bufio.Reader
-	buf  [8]byte
-	room []byte // for a field
+	in  *bufio.Reader
+	buf [1]byte
 }
 
 func newBinaryCopy(in io.Reader) *binaryCopy { return &binaryCopy{in: bufio.NewReaderSize(in, 64<<10)} }
@@ -25,6 +23,20 @@ func (r *binaryCopy) full(b []byte) error {
 		return errCopyEnds()
 	}
 	return err
+}
+
+// take returns the next n bytes, which must fit the reader's buffer, without copying them. They are valid until the next
+// read. It returns io.EOF only if none are left.
+func (r *binaryCopy) take(n int) ([]byte, error) {
+	b, err := r.in.Peek(n)
+	if err == io.EOF && len(b) > 0 {
+		err = errCopyEnds()
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = r.in.Discard(n)
+	return b, err
 }
 
 func errCopyEnds() error { return types.Errorf("22P04", "unexpected EOF in COPY data") }
@@ -59,8 +71,11 @@ func (r *binaryCopy) header() error {
 }
 
 func (r *binaryCopy) int16() (int16, error) {
-	err := r.full(r.buf[:2])
-	return int16(binary.BigEndian.Uint16(r.buf[:2])), err
+	b, err := r.take(2)
+	if err != nil {
+		return 0, err
+	}
+	return int16(binary.BigEndian.Uint16(b)), nil
 }
 
 // ended checks that nothing follows the trailer.
@@ -77,10 +92,11 @@ const copyFieldMax = 256 << 20
 
 // field gives a field's bytes, which are valid until the next call.
 func (r *binaryCopy) field() (raw []byte, null bool, err error) {
-	if err := r.full(r.buf[:4]); err != nil {
+	length, err := r.take(4)
+	if err != nil {
 		return nil, false, eofIsError(err)
 	}
-	n := int32(binary.BigEndian.Uint32(r.buf[:4]))
+	n := int32(binary.BigEndian.Uint32(length))
 	switch {
 	case n == -1:
 		return nil, true, nil
@@ -90,8 +106,8 @@ func (r *binaryCopy) field() (raw []byte, null bool, err error) {
 		return nil, false, types.Errorf("54000", "field of %d bytes is too large", n)
 	}
 	if int(n) <= r.in.Size() {
-		r.room = slices.Grow(r.room[:0], int(n))[:n]
-		return r.room, false, eofIsError(r.full(r.room))
+		raw, err = r.take(int(n))
+		return raw, false, eofIsError(err)
 	}
 	raw, err = io.ReadAll(io.LimitReader(r.in, int64(n)))
 	if err == nil && len(raw) < int(n) {

@@ -206,6 +206,10 @@ func (r *copyReader) add(start int, null bool) {
 
 // splitText splits a line of the text format and undoes its backslashes.
 func (r *copyReader) splitText() error {
+	if !hasEscapes(r.raw) {
+		r.splitPlain()
+		return nil
+	}
 	line, start, from := r.raw, 0, 0
 	for i := 0; ; i++ {
 		if i == len(line) || line[i] == r.format.delimiter {
@@ -231,6 +235,22 @@ func (r *copyReader) splitText() error {
 		}
 		i++
 		i += r.unescape(line[i:]) - 1
+	}
+}
+
+// hasEscapes reports whether a line of the text format has bytes that may not stand for themselves.
+func hasEscapes(line []byte) bool {
+	return bytes.IndexByte(line, '\\') >= 0 || bytes.IndexByte(line, '\r') >= 0 || bytes.IndexByte(line, '\n') >= 0
+}
+
+// splitPlain is splitText for a line without escapes, which it copies at once.
+func (r *copyReader) splitPlain() {
+	r.text = append(r.text, r.raw...)
+	start := 0
+	for value := range bytes.SplitSeq(r.text, []byte{r.format.delimiter}) {
+		end := start + len(value)
+		r.fields = append(r.fields, field{start: start, end: end, null: string(value) == r.format.null})
+		start = end + 1
 	}
 }
 

@@ -39,7 +39,7 @@ func (env *Env) openInsert(n *ir.Insert) (Rows, error) {
 				return into.insertRouted(ctx, batch, out)
 			}
 			return into.insert(ctx, batch, func(_ int, old, row types.Row) error {
-				if err := into.count(ctx, row); err != nil {
+				if err := into.count(ctx, row); err != nil || !out.on {
 					return err
 				}
 				return out.add(ir.SystemRow(n.Rel, row, old != nil))
