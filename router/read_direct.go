@@ -47,7 +47,7 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 	text, args := d.Gather.SQL()
 	buf := s.beginDirect(text)
 	for _, e := range args {
-		v, err := s.env.KeyValue(e)
+		v, err := exec.EvalConst(ctx, e, s.env)
 		if err != nil {
 			return nil, false, err
 		}

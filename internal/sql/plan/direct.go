@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
 )
 
 // Direct is a statement that one shard runs whole, found by one key or by a single table, and that is
@@ -14,7 +15,7 @@ type Direct struct {
 	Rel *catalog.Relation
 	// Key are the values of the columns that Rel is placed by: constants and parameters.
 	Key    []ir.Expr
-	Gather *ir.Gather // the statement as the shard gets it, its arguments constants and parameters
+	Gather *ir.Gather // the statement as the shard gets it, with arguments that need no run
 }
 
 // Direct tells how a router runs a distributed query, nil if it is not so simple.
@@ -27,7 +28,7 @@ func findDirect(q *Query) *Direct {
 	}
 	route := g.Rels[0]
 	_, args := g.SQL()
-	if pinned := ir.HashPlaced(route.Rel) && ir.PinnedRoute(route); !pinned && route.Rel.Home() == 0 || slices.ContainsFunc(args, computed) {
+	if pinned := ir.HashPlaced(route.Rel) && ir.PinnedRoute(route); !pinned && route.Rel.Home() == 0 || slices.ContainsFunc(args, needsRun) {
 		return nil
 	}
 	d := &Direct{Rel: route.Rel, Gather: g}
@@ -60,4 +61,26 @@ func computed(e ir.Expr) bool {
 		return false
 	}
 	return true
+}
+
+// needsRun reports whether a router needs a run of the plan to evaluate an argument for a shard. It needs none for
+// constants and parameters, and for small values that built-in functions make of them, such as now().
+func needsRun(arg ir.Expr) bool {
+	return !ir.Pushable(arg) || ir.AnyExpr(arg, func(e ir.Expr) bool {
+		switch e := e.(type) {
+		case *ir.Const, *ir.Param:
+			return false
+		case *ir.Call:
+			return ir.RoutineOf(e.Fn) != nil || !isSmall(e.Type().OID)
+		case *ir.Cast:
+			return !isSmall(e.Type().OID)
+		}
+		return true
+	})
+}
+
+// isSmall reports whether the values of a type have a fixed length, and need no catalog.
+func isSmall(oid types.OID) bool {
+	info := types.Lookup(oid)
+	return info != nil && info.Kind == 'b' && info.Len > 0 && !ir.IsRegType(oid)
 }

@@ -29,6 +29,11 @@ func TestDirect(t *testing.T) {
 		"INSERT INTO t (id, n) VALUES ($1, $2)":                false,
 		"UPDATE t SET n = $1 WHERE s = 'x'":                    false,
 		"SELECT t.n, u.k FROM t JOIN u ON tid = id WHERE id=1": false,
+
+		"UPDATE t SET n = pg_backend_pid() WHERE id = $1":               true, // the router computes the value
+		"DELETE FROM t WHERE id = $1 AND now() > to_timestamp(n)":       true,
+		"UPDATE t SET s = current_setting('search_path') WHERE id = $1": false,
+		"UPDATE t SET n = (SELECT count(*) FROM u) WHERE id = $1":       false,
 	} {
 		stmt, err := sql.ParseOne(text)
 		if err != nil {
