@@ -5,7 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -47,6 +49,38 @@ func claimKey(n *ir.Lock, row types.Row) string {
 	return string(key)
 }
 
+// bars reports whether a session's statement must skip the claim's rows of a table. since is as for claims.take. c may be nil.
+func (c *claim) bars(owner *sessionState, table types.OID, since uint64) bool {
+	if c == nil || c.owner == owner || c.table != table {
+		return false
+	}
+	return c.answered == 0 || c.answered > since
+}
+
+var _ exec.ClaimSource = (*statement)(nil)
+
+// usesClaims reports whether the statement skips the claimed rows of a Lock. A fixed snapshot fails on a changed row instead.
+func (s *statement) usesClaims(n *ir.Lock) bool {
+	return claimable(n) && s.t.o.Isolation == session.ReadCommitted
+}
+
+// IsClaimed implements exec.ClaimSource.
+func (s *statement) IsClaimed(n *ir.Lock, row types.Row) bool {
+	if !s.usesClaims(n) {
+		return false
+	}
+	c, key, table := &s.r.claims, claimKey(n, row), n.Targets[0].Rel.OID
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.latest[:], func(other *claim) bool {
+		if !other.bars(s.t.s, table, s.claimsBefore) {
+			return false
+		}
+		_, has := other.keys[key]
+		return has
+	})
+}
+
 // take claims for owner those of the rows that no other session has claimed, and returns them as free. It
 // ignores claims that the shards answered before the statement began, when the counter c.answered had the value
 // since. The caller must pass own to confirm. own is nil if no row is free.
@@ -60,7 +94,7 @@ func (c *claims) take(owner *sessionState, n *ir.Lock, rows []types.Row, since u
 	defer c.mu.Unlock()
 	var rivals []*claim
 	for _, other := range c.latest {
-		if other != nil && other.owner != owner && other.table == own.table && (other.answered == 0 || other.answered > since) {
+		if other.bars(owner, own.table, since) {
 			rivals = append(rivals, other)
 		}
 	}

@@ -64,6 +64,20 @@ func TestRivalWorkersCost(t *testing.T) {
 	second.gives(take, lines(1, 20))
 }
 
+// TestPartlyClaimedBatchCost has a rival take only some of a worker's first candidates. The worker asks for others in their
+// place, in the same round trip.
+func TestPartlyClaimedBatchCost(t *testing.T) {
+	const take = "SELECT id FROM q ORDER BY at LIMIT %d FOR UPDATE SKIP LOCKED"
+	w, first := newQueue(t, 100)
+	second := w.connect(first.r)
+	first.must("SELECT count(*) FROM q; BEGIN")
+	second.must("BEGIN")
+	w.fault.mu.Lock()
+	w.fault.text, w.fault.to, w.fault.passes, w.fault.then = "LIMIT 48", 3, true, func() { first.run(fmt.Sprintf(take, 7)) }
+	w.fault.mu.Unlock()
+	cost(t, first.r, "two workers", 2*3, func() { second.gives(fmt.Sprintf(take, 20), lines(8, 27)) })
+}
+
 // TestSkipLockedRefills skips more rows than the shards return at first. They cannot leave them out for
 // FOR SHARE.
 func TestSkipLockedRefills(t *testing.T) {

@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -267,7 +266,7 @@ func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 // Lock locks on their shards the table rows from which a batch of result rows comes. It returns the result
 // rows for which it got all locks.
 func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *ir.Lock, rows []types.Row) (locked []types.Row, err error) {
-	if claimable(n) && s.t.o.Isolation == session.ReadCommitted { // a fixed snapshot fails on a changed row
+	if s.usesClaims(n) {
 		var own *claim
 		if rows, own = s.r.claims.take(s.t.s, n, rows, s.claimsBefore); own == nil {
 			return nil, nil

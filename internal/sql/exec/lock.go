@@ -11,6 +11,12 @@ import (
 // lockBatchMax bounds the rows that a Lock under a LIMIT requests at once.
 const lockBatchMax = 1024
 
+// ClaimSource is a Source that knows without a round trip of some rows that SKIP LOCKED will skip.
+type ClaimSource interface {
+	// IsClaimed reports whether Lock would skip a row because another session has claimed it.
+	IsClaimed(n *ir.Lock, row types.Row) bool
+}
+
 // firstLocked locks the first rows of a Lock with refills. It requests as many at once as are still
 // wanted, so that it needs few round trips and locks no row beyond the limit.
 type firstLocked struct {
@@ -34,15 +40,19 @@ func (env *Env) openFirstLocked(n *ir.Lock, wanted int64) (Rows, error) {
 }
 
 func (l *firstLocked) Next(ctx context.Context) ([]types.Row, error) {
+	claims, _ := l.env.Source.(ClaimSource)
 	for l.wanted != 0 {
 		var batch []types.Row
-		for n := 0; n < lockBatchMax && int64(n) != l.wanted; n++ {
+		for len(batch) < lockBatchMax && int64(len(batch)) != l.wanted {
 			row, ok, err := l.candidate(ctx)
 			if err != nil {
 				return nil, err
 			}
 			if !ok {
 				break
+			}
+			if claims != nil && claims.IsClaimed(l.n, row) { // it would leave the batch short, and so cost another
+				continue
 			}
 			if batch = append(batch, row); l.n.OnDemand {
 				break
