@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/base/threshold"
@@ -30,8 +31,9 @@ type stream struct {
 	release func(*link) // disposes of the link when the stream is closed; may be nil
 	ended   func()      // called when all rows were read and the link is still there; may be nil
 	done    chan struct{}
-	decoded int // rows so far
-	few     int // rows that the result has at most, if those are less than a batch; else 0
+	values  types.Keeper // has the memory of short decoded values
+	decoded int          // rows so far
+	few     int          // rows that the result has at most, if those are less than a batch; else 0
 
 	// part counts the batches until the reader has taken or abandoned them. Once the stream has ended, mu guards it.
 	part readahead.Part
@@ -130,10 +132,11 @@ func (s *stream) readRows(once bool) error {
 	for s.rows.Next() {
 		raw := s.rows.Raw()
 		if len(slab) < len(raw) {
-			slab = make(types.Row, len(raw)*min(1+s.decoded/2, slabRows))
+			rows := min(1+3*s.decoded, slabRows)
+			slab, batch = make(types.Row, len(raw)*rows), slices.Grow(batch, rows)
 		}
 		row := slab[:len(raw):len(raw)]
-		if err := decodeInto(row, s.columns, raw); err != nil {
+		if err := decodeInto(row, s.columns, raw, &s.values); err != nil {
 			return err
 		}
 		slab, s.decoded = slab[len(raw):], s.decoded+1
@@ -181,14 +184,14 @@ func (s *stream) readRows(once bool) error {
 // decode parses a shard's binary values into a new row.
 func decode(columns []ir.Col, raw [][]byte) (types.Row, error) {
 	row := make(types.Row, len(raw))
-	if err := decodeInto(row, columns, raw); err != nil {
+	if err := decodeInto(row, columns, raw, new(types.Keeper)); err != nil {
 		return nil, err
 	}
 	return row, nil
 }
 
 // decodeInto decodes binary values into row, which must be all NULL.
-func decodeInto(row types.Row, columns []ir.Col, raw [][]byte) (err error) {
+func decodeInto(row types.Row, columns []ir.Col, raw [][]byte, values *types.Keeper) (err error) {
 	if len(raw) != len(columns) {
 		return types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
 	}
@@ -200,7 +203,7 @@ func decodeInto(row types.Row, columns []ir.Col, raw [][]byte) (err error) {
 		if t.OID == types.NumericOID { // the shard has rounded it
 			t.Mod = -1
 		}
-		if row[i], err = types.ParseBinary(t, b); err != nil {
+		if row[i], err = values.ParseBinary(t, b); err != nil {
 			return err
 		}
 	}

@@ -206,7 +206,9 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 	if gr.near, err = s.targets(ctx, gr.env, g); err != nil {
 		return err
 	}
-	s.noteGather(g, len(gr.near), 0, 0, "")
+	if s.explain != "" {
+		s.noteGather(g, len(gr.near), 0, 0, "")
+	}
 	gr.search = search{near: gr.near}
 	gr.monitor(ctx)
 	return nil

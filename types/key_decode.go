@@ -1,6 +1,7 @@
 package types
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/cockroachdb/apd/v3"
@@ -42,10 +43,8 @@ func DecodeKey(src []byte, t Type, desc bool) (v Value, rest []byte, err error) 
 
 // SkipKey gives what follows the first part of src, which AppendKey wrote with desc.
 func SkipKey(src []byte, t Type, desc bool) (rest []byte, err error) {
-	if len(src) > 0 && !desc && (t.OID == Int4OID || t.OID == Int8OID) { // the commonest
-		if count := int(src[0] - keyInt); count <= 8 && count < len(src) {
-			return src[1+count:], nil
-		}
+	if n := commonKeyLen(src, t, desc); n > 0 {
+		return src[n:], nil
 	}
 	if t.OID != RecordOID {
 		_, rest, err = DecodeKey(src, t, desc)
@@ -62,6 +61,50 @@ func SkipKey(src []byte, t Type, desc bool) (rest []byte, err error) {
 		return nil, errKey
 	}
 	return k.b, nil
+}
+
+// commonKeyLen returns the length of the first part of src if that is a string or a number that is not negative, of
+// one of the commonest types. Otherwise, or if the part is damaged, it returns 0.
+func commonKeyLen(src []byte, t Type, desc bool) int {
+	if len(src) == 0 {
+		return 0
+	}
+	flip := byte(0)
+	if desc {
+		flip = 0xFF
+	}
+	switch mark := src[0] ^ flip; t.OID {
+	case Int2OID, Int4OID, Int8OID, BoolOID, DateOID, TimestampOID, TimestampTZOID:
+		if count := int(mark - keyInt); count <= 8 && count < len(src) {
+			return 1 + count
+		}
+	case TextOID, VarcharOID:
+		if mark == keyText {
+			return keyStringEnd(src, flip)
+		}
+	case UUIDOID, ByteaOID:
+		if mark == keyBytes {
+			return keyStringEnd(src, flip)
+		}
+	}
+	return 0
+}
+
+// keyStringEnd returns the position after the terminator of the string that follows the mark in src[0], or 0.
+func keyStringEnd(src []byte, flip byte) int {
+	for at := 1; ; at += 2 {
+		zero := bytes.IndexByte(src[at:], flip)
+		if at += zero; zero < 0 || at+1 == len(src) {
+			return 0
+		}
+		switch src[at+1] ^ flip {
+		case 1:
+			return at + 2
+		case 0xFF: // an escaped zero
+		default:
+			return 0
+		}
+	}
 }
 
 // keyReader takes bytes off a key, complemented by flip. After a failure it gives zeros.
