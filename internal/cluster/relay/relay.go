@@ -25,6 +25,7 @@ package relay
 
 import (
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"math"
 	"slices"
@@ -77,9 +78,7 @@ func (r *Request) String() string {
 // ParseRequest reads what String wrote.
 func ParseRequest(text string) (r Request, err error) {
 	head, settings, _ := strings.Cut(text, "\n")
-	decoder := json.NewDecoder(strings.NewReader(head))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&r); err != nil {
+	if err := jsonv2.Unmarshal([]byte(head), &r, jsonv2.RejectUnknownMembers(true)); err != nil {
 		return r, types.Errorf("22023", "invalid request to relay a statement: %w", err)
 	}
 	r.Settings = settings
