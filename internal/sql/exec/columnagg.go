@@ -38,31 +38,16 @@ func (env *Env) openColumnAggregate(n *ir.Aggregate) (Rows, error) {
 	if !vectorAggregates(n) {
 		return nil, nil
 	}
-	h := &columnAggregate{env: env, n: n, byInt: map[int64]int32{}, byKey: map[string]int32{}, null: -1, mem: account{l: env.run.ledger}}
-	for _, e := range n.Group {
-		f, err := env.vectorExpr(e)
-		if err != nil {
-			return nil, err
-		}
-		h.by = append(h.by, f)
-	}
-	for _, a := range n.Aggs {
-		c, err := env.columnCall(a, &h.mem)
-		if err != nil {
-			return nil, err
-		}
-		filter, err := env.vectorFilter(a.Filter)
-		if err != nil {
-			return nil, err
-		}
-		h.calls, h.filter = append(h.calls, c), append(h.filter, filter)
-	}
 	in, err := env.openVectors(n.Input)
 	if _, partial := n.Input.(*ir.Gather); partial && len(n.Group) > 0 { // its groups are more compact
 		in = &rowVectors{env: env, n: n.Input}
 	}
 	if in == nil || err != nil {
 		return nil, err
+	}
+	h, err := env.columnAggregate(n)
+	if err != nil {
+		return nil, closingVectors(err, in)
 	}
 	return &deferred{inputs: []Rows{closeOnly{in}}, also: h.close, start: func(ctx context.Context) (Rows, error) {
 		if len(h.by) == 0 {
@@ -83,6 +68,29 @@ func (env *Env) openColumnAggregate(n *ir.Aggregate) (Rows, error) {
 			}
 		}
 	}}, nil
+}
+
+func (env *Env) columnAggregate(n *ir.Aggregate) (*columnAggregate, error) {
+	h := &columnAggregate{env: env, n: n, byInt: map[int64]int32{}, byKey: map[string]int32{}, null: -1, mem: account{l: env.run.ledger}}
+	for _, e := range n.Group {
+		f, err := env.vectorExpr(e)
+		if err != nil {
+			return nil, err
+		}
+		h.by = append(h.by, f)
+	}
+	for _, a := range n.Aggs {
+		c, err := env.columnCall(a, &h.mem)
+		if err != nil {
+			return nil, err
+		}
+		filter, err := env.vectorFilter(a.Filter)
+		if err != nil {
+			return nil, err
+		}
+		h.calls, h.filter = append(h.calls, c), append(h.filter, filter)
+	}
+	return h, nil
 }
 
 // closeOnly lets vectors be closed among Rows.

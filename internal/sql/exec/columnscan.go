@@ -32,10 +32,12 @@ func (env *Env) openColumnScan(n *ir.Scan) (_ vectors, err error) {
 	if n, err = env.chooseAccess(n); err != nil {
 		return nil, err
 	}
-	c := &columnScan{a: env.actual(n)}
-	if c.in, ok, err = source.ScanColumns(env.run.ctx, env, n); err != nil || !ok {
+	actual := env.actual(n)
+	in, ok, err := source.ScanColumns(env.run.ctx, env, n)
+	if err != nil || !ok {
 		return nil, err
 	}
+	c := &columnScan{in: in, a: actual}
 	early, late := n.FilterStages()
 	if c.early, err = env.vectorFilter(early); err != nil {
 		return nil, errors.Join(err, c.Close())

@@ -179,6 +179,8 @@ type run struct {
 	with     withWrites
 	changed  *changedRows
 	merging  *writer // stands for all branches of a MERGE that take turns
+
+	spareCalls []*totalCalls
 }
 
 // Result is a statement under way: its rows, and what it did once they are read.
@@ -378,7 +380,7 @@ func (r *countedRows) Next(ctx context.Context) ([]types.Row, error) {
 // is made of them, such as the bounds of an Access or the key of a Route.
 func EvalConst(ctx context.Context, e ir.Expr, env *Env) (types.Value, error) {
 	switch e.(type) {
-	case *ir.Const, *ir.Param:
+	case *ir.Const, *ir.Param, *ir.Outer:
 		return env.KeyValue(e)
 	}
 	if env.run == nil {

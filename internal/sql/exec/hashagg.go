@@ -42,6 +42,9 @@ func (env *Env) openAggregate(n *ir.Aggregate) (Rows, error) {
 	if rows, err := env.openColumnAggregate(n); rows != nil || err != nil {
 		return rows, err
 	}
+	if onlyTotals(n) {
+		return env.openTotals(n)
+	}
 	h, err := env.hashAggregate(n)
 	if err != nil {
 		return nil, err
@@ -63,10 +66,8 @@ func (env *Env) openAggregate(n *ir.Aggregate) (Rows, error) {
 
 // openAggregated opens the input of an aggregate. A scan need not return any column to count(*).
 func (env *Env) openAggregated(n *ir.Aggregate) (Rows, error) {
-	if _, scan := n.Input.(*ir.Scan); scan && len(n.Group) == 0 && len(n.Aggs) == 1 {
-		if a := n.Aggs[0]; len(a.Args) == 0 && len(a.OrderBy) == 0 && a.Filter == nil {
-			return env.openLeading(&ir.Project{Input: n.Input})
-		}
+	if _, scan := n.Input.(*ir.Scan); scan && len(n.Group) == 0 && len(n.Aggs) == 1 && countsRows(n.Aggs[0]) {
+		return env.openLeading(&ir.Project{Input: n.Input})
 	}
 	return env.open(n.Input)
 }

@@ -21,6 +21,9 @@ type KeyPrefix struct {
 // KeyRange is a range of index keys: from Lo up to, but not with, Hi; nil for no end.
 type KeyRange struct{ Lo, Hi []byte }
 
+// usualKeyBytes is enough for one column of most keys.
+const usualKeyBytes = 8
+
 // KeyPrefixes enumerates the combinations of an access path's equalities, in order of their
 // keys. Values of an IN list give one each; NULLs match nothing.
 func KeyPrefixes(ctx context.Context, env *Env, a *ir.Access) ([]KeyPrefix, error) {
@@ -29,7 +32,7 @@ func KeyPrefixes(ctx context.Context, env *Env, a *ir.Access) ([]KeyPrefix, erro
 		return nil, err
 	}
 	prefixes := make([]KeyPrefix, len(keys))
-	var encoded []byte // earlier keys keep the memory that they have when this grows
+	encoded := make([]byte, 0, usualKeyBytes*len(a.Prefix)) // earlier keys keep the memory that they have when this grows
 	for n, values := range keys {
 		start := len(encoded)
 		for i, v := range values {
@@ -47,6 +50,17 @@ func KeyPrefixes(ctx context.Context, env *Env, a *ir.Access) ([]KeyPrefix, erro
 func KeyCombinations(ctx context.Context, env *Env, conds []ir.KeyCond, most int) (keys [][]types.Value, ok bool, err error) {
 	keys = [][]types.Value{make([]types.Value, len(conds))}
 	for i := range conds {
+		if k := &conds[i]; len(keys) == 1 && len(k.Values) == 1 && k.Array == nil && k.List == nil && !k.Null { // the commonest
+			if keys[0][i], err = EvalConst(ctx, k.Values[0], env); err != nil {
+				return nil, false, err
+			}
+			if keys[0][i].IsNull() {
+				keys = keys[:0]
+			} else if most < 1 {
+				return nil, false, nil
+			}
+			continue
+		}
 		columns := listColumns(conds, i)
 		if columns != nil && columns[0] != i {
 			continue

@@ -181,6 +181,7 @@ func (h *topHeap) Pop() any {
 func (env *Env) topRows(ctx context.Context, n *ir.Sort, all *sorting, in *cursor, bound int) (Rows, error) {
 	h := &topHeap{s: all.by}
 	keys := make(types.Row, len(h.s.exprs)) // copied only for a row that is kept
+	var slab types.Row                      // for those copies
 	for seq := 0; ; seq++ {
 		row, ok, err := in.next(ctx)
 		if err != nil {
@@ -199,7 +200,13 @@ func (env *Env) topRows(ctx context.Context, n *ir.Sort, all *sorting, in *curso
 			if err := all.mem.grow(k.size()); err != nil {
 				return nil, err
 			}
-			heap.Push(h, keyed{slices.Clone(keys), row, seq})
+			if len(slab) < len(keys) {
+				more := min(bound-h.Len(), 1+len(in.batch))
+				slab, h.rows = make(types.Row, more*len(keys)), slices.Grow(h.rows, more)
+			}
+			k.keys, slab = append(slab[:0:len(keys)], keys...), slab[len(keys):]
+			h.rows = append(h.rows, k)
+			heap.Fix(h, h.Len()-1)
 		case h.s.stable(k, h.rows[0]) < 0:
 			if err := all.mem.grow(k.size() - h.rows[0].size()); err != nil {
 				return nil, err
