@@ -294,7 +294,7 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 		}
 	}
 	if a != nil {
-		c.count, c.repeats = c.s.e.scanCounter(a.Index.OID), env.InFrame() && !a.Backward
+		c.count, c.repeats = c.s.e.scanCounter(a.Index.OID), env.InFrame()
 		if err := c.openAccess(ctx, env, a); err != nil {
 			return err
 		}
@@ -306,11 +306,8 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 			return err
 		}
 	}
-	if c.byIndex != nil {
-		c.openLookup()
-	}
+	c.openDecoders()
 	c.count.scans.Add(1)
-	c.rows = newRowDecoder(c.t, c.n.Attrs, c.t.ColumnsOf(c.byIndex, c.n.Attrs))
 	return nil
 }
 
@@ -342,7 +339,9 @@ func (c *scan) unitRanges() []keyRange {
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	c.growBatch()
 	next := c.nextRows
-	if c.byIndex != nil {
+	if c.needsOnlyEntries() {
+		next = c.nextByEntries
+	} else if c.byIndex != nil {
 		next = c.nextByLookup
 	}
 	if c.first > 0 && (c.n.Filter == nil || c.n.Exact()) {
@@ -364,7 +363,7 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	}
 	if c.first > 0 {
 		if c.first -= len(c.out); c.first <= 0 {
-			c.ranges, c.lookup.at = nil, len(c.lookup.keys.Ends)
+			c.ranges, c.lookup.at = nil, len(c.lookup.entries.Ends)
 		}
 	}
 	clear(c.out[len(c.out):cap(c.out)]) // keeps no row of a longer batch alive
@@ -497,13 +496,13 @@ func (c *scan) hold(row txn.Row, ok bool, err error) (*txn.Row, error) {
 // iterator stops when ctx ends.
 func (c *scan) iterator(ctx context.Context) *txn.Iterator {
 	if c.iter == nil {
-		r := c.ranges[0]
+		r, backward := c.ranges[0], c.n.Access != nil && c.n.Access.Backward
 		if c.repeats {
-			c.iterKey = iteratorKey{[tablecodec.IndexPrefixBytes]byte(r.lo), c.units}
+			c.iterKey = iteratorKey{[tablecodec.IndexPrefixBytes]byte(r.lo), c.units, backward}
 			c.iter = c.s.r.parked.take(c.iterKey)
 		}
 		if c.iter == nil {
-			c.iter = c.view().Scan(r.lo, r.hi, c.n.Access != nil && c.n.Access.Backward)
+			c.iter = c.view().Scan(r.lo, r.hi, backward)
 		} else {
 			c.view().Resume(c.iter, r.lo, r.hi)
 		}
@@ -534,7 +533,7 @@ func (c *scan) Close() error {
 	c.part.End()
 	c.watch.Report()
 	c.ranges, c.watch = nil, nil
-	err := cmp.Or(c.closeLookup(), c.byTerms.close())
+	err := cmp.Or(c.releaseDecoders(), c.byTerms.close())
 	c.byTerms = nil
 	if c.byKey != nil {
 		err = cmp.Or(c.byKey.Close(), err)

@@ -20,6 +20,9 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *ir.Scan) (ex
 	if len(n.Union) > 0 || n.Access.Inverted() || n.IndexOnly() && (n.Access.Index != n.Rel.PrimaryKey || n.Rel.Placement.Ordered) {
 		return nil, false, nil
 	}
+	if env.InFrame() && n.Access != nil && n.Access.Index != n.Rel.PrimaryKey { // seeks are its cost, and a row scan opens faster
+		return nil, false, nil
+	}
 	for i, a := range n.Attrs {
 		if a < 0 || slices.Contains(n.Attrs[:i], a) {
 			return nil, false, nil
@@ -92,12 +95,12 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	if b.Cols == nil {
 		b.Cols = make([]types.Column, len(c.n.Attrs))
 	}
-	for i, a := range c.n.Attrs {
-		b.Cols[i].Reset(types.ColumnKind(c.t.Types[a]), exec.ColumnBatch)
-	}
 	rows := &c.stored
 	if err := c.readBatch(ctx, rows); err != nil {
 		return sqlError(err)
+	}
+	for i, a := range c.n.Attrs {
+		b.Cols[i].Reset(types.ColumnKind(c.t.Types[a]), len(rows.Ends))
 	}
 	if err := c.reader.ReadAll(b.Cols, rows.Bytes, rows.Ends, c.t.Missing); err != nil {
 		return err

@@ -38,32 +38,31 @@ var roomMax = threshold.Of("shard.roomMax", 64<<10, 64, 1<<10)
 
 var lookupPool = sync.Pool{New: func() any { return new(lookupBuffers) }}
 
-// openLookup takes buffers from the pool for the scan's batched index lookup.
-func (c *scan) openLookup() {
+// openLookup takes buffers from the pool for the scan's batched index lookup. only is from its last run, or nil.
+func (c *scan) openLookup(only *entryReader) {
 	c.lookup.lookupBuffers = lookupPool.Get().(*lookupBuffers)
 	c.lookup.entries.Reset()
 	c.lookup.keys.Reset()
 	c.out = c.lookup.out
-	if c.indexOnly() {
+	if !c.indexOnly() {
+		return
+	}
+	if c.lookup.only = only; only == nil {
 		c.lookup.only = newEntryReader(c)
 	}
 }
 
-// closeLookup returns the lookup's buffers to the pool and closes its row reader.
-func (c *scan) closeLookup() error {
-	b := &c.lookup
-	if b.lookupBuffers == nil {
-		return nil
+// closeLookup returns the lookup's buffers to the pool, and forgets its readers.
+func (c *scan) closeLookup() {
+	b := c.lookup.lookupBuffers
+	if b == nil {
+		return
 	}
 	if b.out = c.out[:0]; cap(b.entries.Bytes)+cap(b.keys.Bytes) <= roomMax {
 		clear(b.out[:cap(b.out)]) // keeps no row alive
-		lookupPool.Put(b.lookupBuffers)
+		lookupPool.Put(b)
 	}
-	b.lookupBuffers, c.out = nil, nil
-	if b.reader == nil {
-		return nil
-	}
-	return b.reader.Close()
+	c.lookup, c.out = indexLookup{}, nil
 }
 
 // nextByLookup fills c.out with the next rows that the scan's index entries point to and that pass its filter.
@@ -140,11 +139,9 @@ func (b *indexLookup) fetchRows(c *scan, n, most int) (size int, err error) {
 	return size, nil
 }
 
-// readEntries reads the index entries for the next batch, derives their row keys, and notes whether those are
-// already sorted. Entries of units that the scan does not read get an empty key.
-func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
+// gatherEntries reads the index entries for the next batch.
+func (b *indexLookup) gatherEntries(ctx context.Context, c *scan) error {
 	b.entries.Reset()
-	b.keys.Reset()
 	b.at = 0
 	for len(b.entries.Ends) < c.batchSize && !b.entries.Full() && len(c.ranges) > 0 {
 		if ctx.Err() != nil {
@@ -155,6 +152,16 @@ func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// readEntries reads the index entries for the next batch, derives their row keys, and notes whether those are
+// already sorted. Entries of units that the scan does not read get an empty key.
+func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
+	b.keys.Reset()
+	if err := b.gatherEntries(ctx, c); err != nil {
+		return err
 	}
 	ascending, last := true, []byte(nil)
 	for i := range b.entries.Ends {

@@ -106,6 +106,9 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 // from the first one on.
 func (r *Reader) ExpectScattered() { r.seeker.seeks = apartMax }
 
+// ExpectAny tells the reader that its next keys may be close together, although the last were not.
+func (r *Reader) ExpectAny() { r.seeker.seeks = min(r.seeker.seeks, apartMax-1) }
+
 // Get returns the value and write time of the version that Snapshot.Get would return. The value is valid
 // until the next call.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {

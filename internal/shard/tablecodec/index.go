@@ -163,15 +163,33 @@ func (x *Index) RowKeyOf(table catalog.StorageID, key []byte) (row []byte, unit 
 
 // AppendRowKeyOf is like RowKeyOf, but appends the row key to dst.
 func (x *Index) AppendRowKeyOf(dst []byte, table catalog.StorageID, key []byte) (row []byte, unit uint32, err error) {
-	rest := key[IndexPrefixBytes:]
-	for i, t := range x.types {
-		if rest, err = types.SkipKey(rest, t, x.Keys[i].Desc); err != nil {
-			return nil, 0, err
-		}
-	}
-	if len(rest) < 4 { // the unit and the primary key follow the key columns
-		return nil, 0, types.Errorf("XX001", "index %q has a damaged entry", x.Name)
+	rest, err := x.afterColumns(key)
+	if err != nil {
+		return nil, 0, err
 	}
 	dst = binary.BigEndian.AppendUint32(append(dst, RowTag), uint32(table))
 	return append(dst, rest...), binary.BigEndian.Uint32(rest), nil
+}
+
+// UnitOf is RowKeyOf for a caller that needs only the unit.
+func (x *Index) UnitOf(key []byte) (uint32, error) {
+	rest, err := x.afterColumns(key)
+	if err != nil {
+		return 0, err
+	}
+	return binary.BigEndian.Uint32(rest), nil
+}
+
+// afterColumns returns the unit and the primary key, which follow the key columns of an entry key.
+func (x *Index) afterColumns(key []byte) (rest []byte, err error) {
+	rest = key[IndexPrefixBytes:]
+	for i, t := range x.types {
+		if rest, err = types.SkipKey(rest, t, x.Keys[i].Desc); err != nil {
+			return nil, err
+		}
+	}
+	if len(rest) < 4 {
+		return nil, types.Errorf("XX001", "index %q has a damaged entry", x.Name)
+	}
+	return rest, nil
 }

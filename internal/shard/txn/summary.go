@@ -59,7 +59,16 @@ func (it *Iterator) WholeLen() int {
 	return it.stored.WholeLen()
 }
 
-// Resume is a forward Scan by an iterator that was parked, of the same snapshot and table or index.
+// ResumeReader makes a reader of the same snapshot one of this view, for another series of keys.
+func (v SummaryView) ResumeReader(r *Reader) {
+	r.view, r.layout = v.view, v.layout
+	if r.stored != nil {
+		r.stored.Summaries(v.layout)
+		r.stored.ExpectAny()
+	}
+}
+
+// Resume is a Scan by an iterator that was parked, of the same snapshot, direction, and table or index.
 func (v SummaryView) Resume(it *Iterator, lo, hi []byte) {
 	it.stored.Summaries(v.layout)
 	_ = it.Reach(v.view, lo, hi) // only closing its own writes can fail, which Park has done
