@@ -28,8 +28,10 @@ func threadsWith(subquery string) string {
 func (s *sqlSession) loadChat(tenants int) {
 	n := strconv.Itoa(tenants)
 	s.run("CREATE TABLE thread (tenant int, id int, title text, updated timestamptz, PRIMARY KEY (tenant, id))")
-	s.run("CREATE TABLE message (tenant int, id uuid, thread int, at timestamptz, tokens int, body text, meta jsonb, PRIMARY KEY (tenant, id))")
-	s.run("INSERT INTO thread SELECT i % " + n + ", i / " + n + ", md5(i::text), now() - i * interval '1 s' FROM generate_series(0, 50 * " + n + " - 1) i")
+	s.run("CREATE TABLE message (tenant int, id uuid, thread int, at timestamptz, tokens int, body text, meta jsonb, " +
+		"PRIMARY KEY (tenant, id))")
+	s.run("INSERT INTO thread SELECT i % " + n + ", i / " + n + ", md5(i::text), now() - i * interval '1 s' " +
+		"FROM generate_series(0, 50 * " + n + " - 1) i")
 	s.run("INSERT INTO message SELECT i % " + n + ", md5(i::text)::uuid, i / " + n + " % 50, now() - i * interval '1 s', i % 7, " +
 		`repeat(md5(i::text), 6), '{"role": "user"}' FROM generate_series(0, 1000 * ` + n + " - 1) i")
 	s.run("CREATE INDEX ON message (tenant, thread, at)")

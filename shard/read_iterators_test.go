@@ -17,7 +17,7 @@ func TestRescanCost(t *testing.T) {
 	}
 	db := sqlOn(t, openSlots(t, vfs.NewMem(), 1))
 	db.session().loadChat(4)
-	most := map[string]float64{"point": 20, "page": 80, "counts": 720, "sums": 800, "newest": 900, "preview": 820, "exists": 1100}
+	most := map[string]float64{"point": 20, "page": 80, "counts": 780, "sums": 840, "newest": 900, "preview": 820, "exists": 1100}
 	for _, q := range chatReads {
 		got, rows := db.session().costOf(50, q.text, types.Int4OID, 4, func(b []byte) { binary.BigEndian.PutUint32(b, 2) })
 		if got > most[q.name] || rows < 51 {

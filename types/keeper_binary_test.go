@@ -11,8 +11,14 @@ func TestKeeperParsesBinary(t *testing.T) {
 		oid  OID
 		text string
 	}{
-		{TextOID, ""}, {TextOID, "naïve"}, {VarcharOID, strings.Repeat("long ", 200)}, {JSONBOID, `{"b": [1.50, null], "a": "x"}`},
-		{ByteaOID, `\x`}, {ByteaOID, `\x00ff`}, {UUIDOID, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"}, {Int4OID, "-7"},
+		{TextOID, ""},
+		{TextOID, "naïve"},
+		{VarcharOID, strings.Repeat("long ", 200)},
+		{JSONBOID, `{"b": [1.50, null], "a": "x"}`},
+		{ByteaOID, `\x`},
+		{ByteaOID, `\x00ff`},
+		{UUIDOID, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"},
+		{Int4OID, "-7"},
 	} {
 		want, err := parseBase(T(c.oid), c.text, nil)
 		if err != nil {
