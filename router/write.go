@@ -409,7 +409,7 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *ir.Insert, 
 	if n.Rel.Placement.Shadow != 0 {
 		return s.insertShadowed(ctx, w, n.Rel, keys, at)
 	}
-	whole := s.q != nil && oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0)
+	whole := s.q != nil && oneBatch(n, s.q.Root, len(at), env.OnlyBatch && len(s.t.links) == 0)
 	if whole && w.addParents(env, n, at) {
 		env.Log.Checked = true
 		s.attempt.setOptimistic(len(w.shards) > 1)
@@ -449,14 +449,14 @@ func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, ke
 // always true for the router's internal statements, which have no plan.
 func (s *statement) oneWriter(n ir.Node) bool { return s.q == nil || s.q.Root == n }
 
-// oneBatch reports whether an INSERT is the root of its plan, passes all its rows to a single call of
-// statement.Insert, and computes nothing afterwards that could fail. only says that the executor has found the
-// current batch to be the only one.
-func oneBatch(n *ir.Insert, root ir.Node, only bool) bool {
+// oneBatch reports whether an INSERT is the root of its plan, passes all its rows to the current call of
+// statement.Insert, and computes nothing afterwards that could fail. rows counts those of the call. only says that the
+// executor has found the current batch to be the only one.
+func oneBatch(n *ir.Insert, root ir.Node, rows int, only bool) bool {
 	if root != ir.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
 	}
-	return onlyColumns(n.Returning) && (only || exec.OneBatch(n.Source))
+	return onlyColumns(n.Returning) && (only || exec.IsWhole(n.Source, rows))
 }
 
 // addInserts adds plain inserts of rows to w, as COPY if they are many. moved says that they were in the

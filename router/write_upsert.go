@@ -39,7 +39,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *ir.Insert, at 
 		}
 	}
 	own := s.ownRows(env, n.Rel)
-	last := oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0) && !slices.ContainsFunc(n.Checks, func(c ir.Check) bool { return c.View })
+	last := oneBatch(n, s.q.Root, len(at), env.OnlyBatch && len(s.t.links) == 0) && !slices.ContainsFunc(n.Checks, func(c ir.Check) bool { return c.View })
 	for {
 		left, err := s.insertOrLock(ctx, n, t, at, todo, out)
 		if err != nil {

@@ -31,7 +31,7 @@ func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *ir.Inse
 		return nil, nil
 	}
 	u := &shardUpsert{ShardUpsert: n.ShardUpsert(), s: s, n: n, t: s.writingSQL(n.Rel), at: at, byKey: make(map[string]int, len(at))}
-	if !s.oneWriter(n) || env.Nested != nil || !env.OnlyBatch && !exec.OneBatch(n.Source) {
+	if !s.oneWriter(n) || env.Nested != nil || !env.OnlyBatch && !exec.IsWhole(n.Source, len(at)) {
 		if n.OnConflict.Arbiters[0].OID != n.Rel.PrimaryKey.OID { // own rows are known by their primary keys
 			return nil, nil
 		}
@@ -105,7 +105,7 @@ func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) e
 	}
 	// A pipeline may commit by itself only if the result is known without its reply, which can be lost.
 	all := to-from == len(u.at) && !u.s.trying
-	err := w.run(ctx, all && keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.s.t.links) == 0))
+	err := w.run(ctx, all && keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.at), len(u.s.t.links) == 0))
 	if w.committed {
 		u.s.staged = int64(len(u.at))
 	}

@@ -117,7 +117,7 @@ type Env struct {
 	Moved bool
 	// ChangesPartition tells Source.Delete and Source.Insert that an update moves their rows between partitions.
 	ChangesPartition bool
-	// OnlyBatch tells Source.Insert that the statement has no other rows, where OneBatch cannot know that.
+	// OnlyBatch tells Source.Insert that the statement has no other rows, where IsWhole cannot know that.
 	// It tells Source.Update and Source.Delete the same of their node.
 	OnlyBatch bool
 

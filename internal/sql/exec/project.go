@@ -114,12 +114,15 @@ func makesLarge(exprs []ir.Expr) (large []bool) {
 }
 
 // OneBatch tells whether a plan gives all its rows in one batch, however large they are: a
-// few VALUES. An INSERT of them is one call of its Source.
-func OneBatch(n ir.Node) bool {
+// few VALUES. A statement that works row by row still takes them singly.
+func OneBatch(n ir.Node) bool { return IsWhole(n, batchSize/2) }
+
+// IsWhole reports whether a batch with a number of rows has all that a plan gives. It knows that only of a few VALUES.
+func IsWhole(n ir.Node, rows int) bool {
 	for {
 		switch x := n.(type) {
 		case *ir.Values:
-			return len(x.Rows)+len(x.Given) <= batchSize/2
+			return len(x.Rows)+len(x.Given) <= min(rows, batchSize/2)
 		case *ir.Project:
 			n = x.Input
 		default:
