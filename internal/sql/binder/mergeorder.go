@@ -78,12 +78,7 @@ func (m *merging) keepSourceOrder() {
 	join := m.joined.Input.(*ir.Join)
 	width, numbered := len(join.Left.Cols()), withRowNumbers(m.inStoredOrder(join.Left))
 	number := numbered.Columns[width]
-	place := func(i int) int {
-		if i >= width {
-			return i + 1
-		}
-		return i
-	}
+	place := withColumnAt(width)
 	join = newJoin(join.Kind, numbered, side{node: join.Right}, ir.Remap(join.Cond, place))
 	m.joined.Input = &ir.Sort{Input: join, Keys: []ir.SortKey{{Expr: &ir.Column{Index: width, Typ: number.Type, Name: number.Name}}}}
 	for i, e := range m.joined.Exprs {

@@ -29,21 +29,51 @@ func withSortedNumbers(n ir.Node) ir.Node {
 			return ir.WithInputs(n, func(ir.Node) ir.Node { return in })
 		}
 	case *ir.Join:
-		j, width := *n, len(n.Left.Cols())
-		if left := withSortedNumbers(n.Left); left != nil && n.Cond == nil {
-			j.Left, j.Columns = left, slices.Concat(left.Cols(), n.Right.Cols())
-			p := ir.PassThrough(&j)
-			p.Exprs = slices.Concat(p.Exprs[:width], p.Exprs[width+1:], p.Exprs[width:width+1])
-			p.Columns = slices.Concat(p.Columns[:width], p.Columns[width+1:], p.Columns[width:width+1])
-			return p
-		}
-		if !n.Lateral && isSorted(n.Right) {
-			j.Right = withRowNumbers(n.Right)
-			j.Columns = slices.Concat(n.Left.Cols(), j.Right.Cols())
-			return &j
-		}
+		return withNumberedSide(n, withSortedNumbers(n.Left))
 	}
 	return nil
+}
+
+// withItemNumbers is withSortedNumbers for a FROM item beside the written table.
+func withItemNumbers(n ir.Node) ir.Node {
+	if isSorted(n) {
+		return withRowNumbers(n)
+	}
+	if j, ok := n.(*ir.Join); ok {
+		return withNumberedSide(j, withItemNumbers(j.Left))
+	}
+	return nil
+}
+
+// withNumberedSide returns a join whose last column has the numbers of left, which stands for its left side. If that is
+// nil, they are those of the right side. The result is nil if that has none either.
+func withNumberedSide(n *ir.Join, left ir.Node) ir.Node {
+	j, width := *n, len(n.Left.Cols())
+	if left == nil {
+		if j.Right = withItemNumbers(n.Right); j.Right == nil || n.Lateral {
+			return nil
+		}
+		j.Columns = slices.Concat(n.Left.Cols(), j.Right.Cols())
+		return &j
+	}
+	j.Left, j.Columns = left, slices.Concat(left.Cols(), n.Right.Cols())
+	if n.Cond != nil {
+		j.Cond = ir.Remap(n.Cond, withColumnAt(width))
+	}
+	p := ir.PassThrough(&j)
+	p.Exprs = slices.Concat(p.Exprs[:width], p.Exprs[width+1:], p.Exprs[width:width+1])
+	p.Columns = slices.Concat(p.Columns[:width], p.Columns[width+1:], p.Columns[width:width+1])
+	return p
+}
+
+// withColumnAt maps the positions of a row to those of one that has gained a column.
+func withColumnAt(added int) func(int) int {
+	return func(i int) int {
+		if i >= added {
+			return i + 1
+		}
+		return i
+	}
 }
 
 // withRowNumbers appends a column that numbers the rows in the order in which they come. The numbers may serve only to sort.

@@ -8,10 +8,35 @@ type sequenceUse struct {
 	sequence types.OID // 0 if it may be any
 }
 
-// ReadsOwnDraws reports whether a plan asks for the current value of a sequence that it draws from in another
-// step: in another node, or before RETURNING. In batches, each row would see the value of its batch's last row.
-func ReadsOwnDraws(root Node) bool {
-	draws, reads := map[sequenceUse]bool{}, map[sequenceUse]bool{}
+// InterleavesDraws reports whether a plan uses a sequence in two steps that PostgreSQL takes in turn for each row. In batches,
+// a row would get other numbers, or see the current value of its batch's last row.
+func InterleavesDraws(root Node) bool {
+	draws, reads := sequenceUses(root)
+	for read := range reads {
+		written, _ := WrittenRelation(read.node)
+		for draw := range draws {
+			if (read.node != draw.node || written != nil) && read.mayShareSequence(draw) {
+				return true
+			}
+		}
+	}
+	for later := range draws {
+		for earlier := range draws {
+			if later.mayShareSequence(earlier) && streamsFrom(later.node, earlier.node) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (u sequenceUse) mayShareSequence(other sequenceUse) bool {
+	return u.sequence == other.sequence || u.sequence == 0 || other.sequence == 0
+}
+
+// sequenceUses returns a plan's calls of nextval, and those of currval and lastval.
+func sequenceUses(root Node) (draws, reads map[sequenceUse]bool) {
+	draws, reads = map[sequenceUse]bool{}, map[sequenceUse]bool{}
 	EachNode(root, func(n Node) bool {
 		EachExpr(n, func(e Expr) {
 			AnyExpr(e, func(x Expr) bool {
@@ -28,13 +53,15 @@ func ReadsOwnDraws(root Node) bool {
 		})
 		return true
 	})
-	for read := range reads {
-		written, _ := WrittenRelation(read.node)
-		for draw := range draws {
-			if (read.node != draw.node || written != nil) && (read.sequence == draw.sequence || read.sequence == 0 || draw.sequence == 0) {
-				return true
-			}
-		}
+	return draws, reads
+}
+
+// streamsFrom reports whether a node takes each row of source before the next is computed.
+func streamsFrom(n, source Node) bool {
+	switch n.(type) {
+	case *Insert, *Project, *Filter, *Limit:
+		in := n.Inputs()[0]
+		return in == source || streamsFrom(in, source)
 	}
 	return false
 }

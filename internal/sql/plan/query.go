@@ -181,7 +181,7 @@ func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (
 	if q.Nests {
 		q.StableCalls = ir.StableCalls(q.Root)
 	}
-	q.RowByRow = q.Volatile && ir.ReadsOwnDraws(q.Root)
+	q.RowByRow = q.Volatile && ir.InterleavesDraws(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
 	q.spread, q.catalog = optimizer.SpreadWrites(p.env, q.Root), namingCatalog(q, p.env.Catalog)
 	if !q.sketch {

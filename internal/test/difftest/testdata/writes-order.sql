@@ -139,3 +139,30 @@ UPDATE item SET n = draw() FROM (SELECT id FROM rank ORDER BY pos) s WHERE s.id 
 SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
 UPDATE item SET n = draw() FROM (SELECT id, pos FROM rank ORDER BY pos DESC) s WHERE s.id = item.id AND s.pos <> 7;
 SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
+
+-- A sorted item keeps its order within an explicit join.
+UPDATE item SET n = nextval('seq') FROM (SELECT id FROM rank ORDER BY pos) s JOIN rank r USING (id) WHERE s.id = item.id;
+SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
+UPDATE item SET n = nextval('seq') FROM rank r JOIN (SELECT id FROM rank ORDER BY pos DESC) s ON s.id = r.id WHERE s.id = item.id;
+SELECT string_agg(id::text, ' ' ORDER BY n) FROM item;
+UPDATE item SET n = nextval('seq'), code = r.pos FROM (SELECT id FROM rank ORDER BY pos) s LEFT JOIN rank r ON r.id = s.id + 1 WHERE s.id = item.id;
+SELECT string_agg(concat(id, ':', code), ' ' ORDER BY n) FROM item;
+
+-- Each row takes all its numbers from a sequence before the next one does.
+CREATE SEQUENCE version;
+CREATE TABLE synced (id int PRIMARY KEY, version bigint DEFAULT nextval('version'), other bigint);
+INSERT INTO synced (id) VALUES (2), (4);
+INSERT INTO synced (id) SELECT generate_series(1, 5) ON CONFLICT (id) DO UPDATE SET version = DEFAULT RETURNING *;
+INSERT INTO synced VALUES (1, nextval('version')), (7, nextval('version')), (2, nextval('version')) ON CONFLICT (id) DO UPDATE SET version = nextval('version');
+TABLE synced;
+INSERT INTO synced SELECT id, nextval('version') FROM rank ORDER BY pos ON CONFLICT (id) DO UPDATE SET other = nextval('version');
+INSERT INTO synced (id, other) SELECT i, nextval('version') FROM generate_series(21, 23) i;
+TABLE synced;
+SELECT n, nextval('version') FROM (SELECT nextval('version') AS n FROM generate_series(1, 3)) s;
+-- A list that is written row by row is still one statement.
+INSERT INTO synced (id) VALUES (1), (31), (2), (32), (3), (33) ON CONFLICT (id) DO UPDATE SET version = DEFAULT;
+INSERT INTO synced (id) VALUES (1), (41), (2), (42), (3), (43) ON CONFLICT (id) DO UPDATE SET other = currval('version');
+INSERT INTO synced (id) VALUES (1), (51), (2), (1) ON CONFLICT (id) DO UPDATE SET other = currval('version');
+TABLE synced;
+INSERT INTO synced (id, other) VALUES (61, nextval('version')), (62, nextval('version')), (63, nextval('version')), (1, 0);
+SELECT count(*) FROM synced WHERE id > 60;
