@@ -195,17 +195,19 @@ func (c *changeBatch) keepsKeys(watches []*ir.Watch) bool {
 			columns = w.RefColumns
 		}
 		plain := w.Kind == 'f' && w.Match != "full" && c.t.rel.Partition == nil
-		if !plain || slices.ContainsFunc(c.changes, func(x exec.Change) bool { return !keeps(x, columns) }) {
+		if !plain || slices.ContainsFunc(c.changes, func(x exec.Change) bool { return !keeps(x, c.t.rel, columns) }) {
 			return false
 		}
 	}
 	return true
 }
 
-// keeps reports whether a change is an update that leaves some columns as they are.
-func keeps(x exec.Change, columns []int16) bool {
+// keeps reports whether a change is an update that leaves some columns as they are stored: an action also
+// follows a key from 1.0 to 1.00.
+func keeps(x exec.Change, rel *catalog.Relation, columns []int16) bool {
 	return x.New != nil && !slices.ContainsFunc(columns, func(num int16) bool {
-		return !bytes.Equal(types.AppendKey(nil, x.Old[num-1], false, false), types.AppendKey(nil, x.New[num-1], false, false))
+		typ := []types.Type{rel.Columns[num-1].Type}
+		return !bytes.Equal(types.AppendRow(nil, typ, x.Old[num-1:num]), types.AppendRow(nil, typ, x.New[num-1:num]))
 	})
 }
 

@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"bytes"
+
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
@@ -142,7 +144,7 @@ func (k *watchedKey) changed(env *Env, old, fresh types.Row) error {
 		return err
 	}
 	after, err := k.key(env, fresh)
-	if err != nil || before != nil && after != nil && sameKey(before, after) {
+	if err != nil || before != nil && after != nil && k.stays(before, after) {
 		return err
 	}
 	c := KeyChange{Old: before, New: after}
@@ -165,6 +167,16 @@ func (k *watchedKey) changed(env *Env, old, fresh types.Row) error {
 	k.entry.seen[id] = struct{}{}
 	k.entry.Changes = append(k.entry.Changes, c)
 	return env.grow(rowSize(gone) + int64(len(id)))
+}
+
+// stays reports whether an update leaves a key as it is. As in PostgreSQL, a parent's action also follows a change to an
+// equal value that prints differently, such as 1.0 to 1.00.
+func (k *watchedKey) stays(before, after types.Row) bool {
+	if !sameKey(before, after) {
+		return false
+	}
+	acts := k.Side == ir.ParentSide && k.OnUpdate != "" && k.OnUpdate != "no action"
+	return !acts || bytes.Equal(types.AppendRow(nil, k.Types, before), types.AppendRow(nil, k.Types, after))
 }
 
 func (k *watchedKey) key(env *Env, row types.Row) (types.Row, error) {

@@ -1,0 +1,46 @@
+--@ extension citext
+-- An action of a foreign key follows a parent's key that changes to an equal value.
+CREATE TABLE account (name citext PRIMARY KEY, n int);
+CREATE TABLE post (id int PRIMARY KEY, author citext UNIQUE REFERENCES account ON UPDATE CASCADE);
+CREATE TABLE reply (id int PRIMARY KEY, author citext REFERENCES post (author) ON UPDATE CASCADE);
+CREATE TABLE profile (name citext PRIMARY KEY REFERENCES account ON UPDATE CASCADE);
+CREATE TABLE token (id int PRIMARY KEY, owner citext REFERENCES account ON UPDATE SET NULL);
+CREATE TABLE mention (id int PRIMARY KEY, name citext REFERENCES account);
+CREATE TABLE invoice (id int PRIMARY KEY, payer citext REFERENCES account ON UPDATE RESTRICT);
+INSERT INTO account VALUES ('ann'), ('bob'), ('cy');
+INSERT INTO post VALUES (1, 'ANN'), (2, 'bob'), (3, 'cy');
+INSERT INTO reply VALUES (1, 'ann'), (2, 'aNN'), (3, 'cy');
+INSERT INTO profile SELECT name FROM account;
+INSERT INTO token VALUES (1, 'ann'), (2, 'bob');
+INSERT INTO mention VALUES (1, 'ann');
+INSERT INTO invoice VALUES (1, 'bob');
+UPDATE account SET name = name, n = 1;
+TABLE post;
+TABLE token;
+UPDATE account SET name = 'Ann' WHERE name = 'ann';
+TABLE reply;
+UPDATE account SET name = 'Bob' WHERE name = 'bob';
+BEGIN ISOLATION LEVEL REPEATABLE READ;
+UPDATE account SET name = upper(name) WHERE name <> 'bob';
+COMMIT;
+INSERT INTO account VALUES ('Cy') ON CONFLICT (name) DO UPDATE SET name = excluded.name;
+TABLE post;
+TABLE reply;
+TABLE profile;
+TABLE token;
+TABLE mention;
+CREATE TABLE size (mm numeric PRIMARY KEY, next numeric REFERENCES size ON UPDATE CASCADE);
+CREATE TABLE part (mm numeric REFERENCES size ON UPDATE CASCADE, id int, PRIMARY KEY (mm, id));
+INSERT INTO size VALUES (1.0, 2), (2.0, 2);
+INSERT INTO part VALUES (1.0, 1), (2, 2);
+UPDATE size SET mm = mm * 1.0;
+TABLE size;
+TABLE part;
+-- The changed key does not place the row.
+CREATE TABLE member (id int PRIMARY KEY, team int, name citext, UNIQUE (id, name));
+CREATE TABLE note (n int PRIMARY KEY, id int, name citext, FOREIGN KEY (id, name) REFERENCES member (id, name) ON UPDATE CASCADE);
+INSERT INTO member SELECT i, 0, 'ann' FROM generate_series(1, 3) i;
+INSERT INTO note SELECT i, i % 3 + 1, 'ann' FROM generate_series(1, 9) i;
+UPDATE member SET name = 'Ann' WHERE id = 1;
+INSERT INTO member VALUES (2, 0, 'ANN') ON CONFLICT (id) DO UPDATE SET name = excluded.name;
+TABLE note;
