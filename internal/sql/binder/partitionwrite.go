@@ -268,3 +268,8 @@ func (p *partitionBinder) Delete(leaf *ir.Leaf) (*ir.Delete, error) {
 		return n, err
 	})
 }
+
+// Generated implements ir.LeafBinder.
+func (p *partitionBinder) Generated(leaf *ir.Leaf) ([]ir.Assign, error) {
+	return newBinder(p.env).topBlock().regenerate(nil, leaf.Rel, regenerateAll)
+}

@@ -90,6 +90,7 @@ type leafWriters struct {
 	inserters map[types.OID]*inserter
 	deleters  map[types.OID]*writer
 	updaters  map[types.OID]*leafUpdater
+	arrivals  map[types.OID]*assigner // see arriving
 }
 
 // leafWriters returns nil for a table that is not partitioned.
@@ -103,6 +104,7 @@ func (env *Env) leafWriters(n ir.Node, rel *catalog.Relation, p *ir.Partitions) 
 	return &leafWriters{
 		tupleRouter: tupleRouter{env, p, map[*ir.Expr][]evaluator{}}, node: n,
 		inserters: map[types.OID]*inserter{}, deleters: map[types.OID]*writer{}, updaters: map[types.OID]*leafUpdater{},
+		arrivals: map[types.OID]*assigner{},
 	}, nil
 }
 
@@ -158,7 +160,9 @@ func (l *leafWriters) insert(ctx context.Context, rows []types.Row) ([]inserted,
 		}
 		batch := make([]types.Row, len(g.positions))
 		for i, at := range g.positions {
-			batch[i] = toLeaf(g.leaf, rows[at])
+			if batch[i], err = l.arriving(g.leaf, rows[at]); err != nil {
+				return nil, err
+			}
 		}
 		if err := into.insert(ctx, batch, func(i int, old, row types.Row) error {
 			l.count(g.leaf, "INSERT")
@@ -169,6 +173,25 @@ func (l *leafWriters) insert(ctx context.Context, rows []types.Row) ([]inserted,
 		}
 	}
 	return out, nil
+}
+
+// arriving is toLeaf for a row that is inserted. One that an UPDATE moves gets its generated columns anew, like any other.
+func (l *leafWriters) arriving(leaf *ir.Leaf, row types.Row) (types.Row, error) {
+	row = toLeaf(leaf, row)
+	if _, moves := l.node.(*ir.Update); !moves {
+		return row, nil
+	}
+	generated, err := once(l.arrivals, leaf, func() (*assigner, error) {
+		set, err := leaf.Generated()
+		if err != nil {
+			return nil, err
+		}
+		return l.env.assigner(set)
+	})
+	if err != nil || len(generated.set) == 0 {
+		return row, err
+	}
+	return generated.apply(l.env, row, len(row))
 }
 
 // once returns a leaf's entry of a map, and prepares it on first use.

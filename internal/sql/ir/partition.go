@@ -18,6 +18,8 @@ type LeafBinder interface {
 	Update(l *Leaf, outer *Update) (*Update, error)
 	// Delete binds the node of Leaf.Delete.
 	Delete(l *Leaf) (*Delete, error)
+	// Generated binds the result of Leaf.Generated.
+	Generated(l *Leaf) ([]Assign, error)
 }
 
 // NewPartitions returns the Partitions of a partitioned table, with nothing bound yet.
@@ -198,6 +200,9 @@ func (l *Leaf) Insert(of Node) (*Insert, error) {
 func (l *Leaf) Update(outer *Update) (*Update, error) {
 	return derived(l, updateKey{outer}, func() (*Update, error) { return l.of.binder.Update(l, outer) })
 }
+
+// Generated returns the assignments that compute the generated columns of a row of the leaf.
+func (l *Leaf) Generated() ([]Assign, error) { return l.of.binder.Generated(l) }
 
 // Delete returns the node that deletes rows of the leaf, for a *Delete on the partitioned table or for
 // an *Update that moves rows.

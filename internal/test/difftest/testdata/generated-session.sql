@@ -76,6 +76,15 @@ UPDATE timed SET note = 'trigger' WHERE id = 5;
 UPDATE issued SET note = 'trigger' WHERE id = 5;
 TABLE timed;
 TABLE issued;
+-- A row that changes its partition is computed like a new one.
+CREATE TABLE moved (id int, k int, n int, mark text GENERATED ALWAYS AS (edition(n)) STORED, timed text GENERATED ALWAYS AS (stamp(n)) STORED) PARTITION BY LIST (k);
+CREATE TABLE moved1 PARTITION OF moved FOR VALUES IN (1, 2);
+CREATE TABLE moved3 PARTITION OF moved FOR VALUES IN (3);
+INSERT INTO moved VALUES (1, 1, 1), (2, 1, 2);
+SET app.writer = 'f';
+CREATE OR REPLACE FUNCTION edition(n int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN 'third' || n; END $$;
+UPDATE moved SET k = id + 1 WHERE k = 1 RETURNING *;
+TABLE moved;
 -- A restore would compute other values, so these tables stay out of the test of dumps.
-DROP TABLE entry, retyped, spread, timed, issued;
+DROP TABLE entry, retyped, spread, timed, issued, moved;
 RESET app.writer;
