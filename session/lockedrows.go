@@ -31,6 +31,7 @@ type lockedRows struct {
 	current [][]keyVersion // by target: the keys that the row fetched last has had, the present one last
 
 	read    int64
+	passed  int64 // the rows left out for keys.Skip
 	skipped bool
 }
 
@@ -148,6 +149,10 @@ func (l *lockedRows) Fetch(row types.Row) (_ types.Row, ok bool, err error) {
 			l.skipped = true
 			return nil, false, err
 		}
+	}
+	if l.passed < l.keys.Skip {
+		l.passed++
+		return nil, false, nil
 	}
 	return row[:l.keys.Shown:l.keys.Shown], true, nil
 }

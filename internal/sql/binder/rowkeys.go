@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -12,6 +13,7 @@ import (
 type keyExposer struct {
 	keys    *ir.RowKeys
 	altered bool // a filter or a join above changes the number of rows
+	watched bool // a node above would notice rows that an OFFSET leaves out
 }
 
 // withRowKeys returns a query whose rows end with the keys of its locks. keys is nil if it has no lock whose rows reach
@@ -33,6 +35,7 @@ func withRowKeys(root ir.Node) (_ ir.Node, keys *ir.RowKeys) {
 func (x keyExposer) expose(n ir.Node) (ir.Node, []*ir.Lock) {
 	switch n := n.(type) {
 	case *ir.Lock:
+		x.watched = true
 		in, locks := x.expose(n.Input)
 		if locks = append(locks, &ir.Lock{Targets: slices.Clone(n.Targets)}); n.Strength == keysOnly {
 			return in, locks
@@ -46,21 +49,28 @@ func (x keyExposer) expose(n ir.Node) (ir.Node, []*ir.Lock) {
 	case *ir.CTEScan:
 		return x.exposeCTE(n)
 	case *ir.Project:
+		x.watched = x.watched || computesAfterOffset(n)
 		return liftOverProject(n, x.expose)
 	case *ir.Join:
-		return liftOverJoin(n, keyExposer{x.keys, true}.expose)
+		return liftOverJoin(n, keyExposer{keys: x.keys, altered: true}.expose)
 	case *ir.Filter:
 		x.altered = true
 	case *ir.Limit, *ir.Barrier:
 	default:
 		return n, nil
 	}
-	in, locks := x.expose(n.Inputs()[0])
+	limit, limits := n.(*ir.Limit)
+	limits = limits && !ir.IsFence(limit)
+	below := x
+	below.watched = x.watched || limits
+	in, locks := below.expose(n.Inputs()[0])
 	if locks == nil {
 		return n, nil
 	}
-	if limit, ok := n.(*ir.Limit); ok && !ir.IsFence(limit) {
+	if limits {
+		limit = x.withoutOffset(limit)
 		x.noteLimit(limit)
+		n = limit
 	}
 	return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), locks
 }
@@ -80,8 +90,44 @@ func (x keyExposer) exposeCTE(n *ir.CTEScan) (ir.Node, []*ir.Lock) {
 	return &scan, locks
 }
 
+// computesAfterOffset reports whether a projection computes something that PostgreSQL does not for the rows that an OFFSET
+// below leaves out. It does compute the locking query's own select list, which is directly above the limit.
+func computesAfterOffset(p *ir.Project) bool {
+	if limit, ok := p.Input.(*ir.Limit); ok {
+		if _, locks := limit.Input.(*ir.Lock); locks {
+			return false
+		}
+	}
+	return slices.ContainsFunc(p.Exprs, func(e ir.Expr) bool { _, copied := e.(*ir.Column); return !copied })
+}
+
+// withoutOffset leaves a constant OFFSET to the reader of the result if it can, who knows which rows count.
+func (x keyExposer) withoutOffset(l *ir.Limit) *ir.Limit {
+	offset, known := rowCountOf(l.Offset)
+	count, bounded := rowCountOf(l.Count)
+	if x.altered || x.watched || !known || l.Ties != nil || l.Count != nil && (!bounded || count > math.MaxInt64-offset) {
+		return l
+	}
+	out := *l
+	x.keys.Skip, out.Offset = offset, ir.BigintConst(0)
+	if bounded {
+		out.Count = ir.BigintConst(offset + count)
+	}
+	return &out
+}
+
+// rowCountOf returns the argument of LIMIT or OFFSET if it is a valid constant.
+func rowCountOf(e ir.Expr) (int64, bool) {
+	c, ok := e.(*ir.Const)
+	if !ok || c.Value.IsNull() {
+		return 0, false
+	}
+	return c.Value.AsInt(), c.Value.AsInt() >= 0
+}
+
 func (x keyExposer) noteLimit(l *ir.Limit) {
-	x.keys.Offset = x.keys.Offset || l.Offset != nil
+	offset, known := rowCountOf(l.Offset)
+	x.keys.Offset = x.keys.Offset || l.Offset != nil && (!known || offset > 0)
 	switch {
 	case l.Count == nil:
 	case x.altered || x.keys.Count != nil || ir.HasSubPlan(l.Count) || ir.IsVolatile(l.Count):

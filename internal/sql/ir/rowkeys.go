@@ -9,4 +9,6 @@ type RowKeys struct {
 	Count Expr
 	// Offset reports that an OFFSET leaves out locked rows.
 	Offset bool
+	// Skip is an OFFSET that the plan leaves to its reader. Count includes it.
+	Skip int64
 }

@@ -123,9 +123,18 @@ FETCH short;
 ROLLBACK;
 BEGIN;
 DECLARE c CURSOR FOR SELECT id FROM task ORDER BY id OFFSET 10 FOR UPDATE;
+DECLARE page CURSOR FOR SELECT id, 100 / id FROM task ORDER BY id LIMIT 20 OFFSET 2 FOR UPDATE;
+DECLARE first CURSOR FOR SELECT id FROM task WHERE id > 5 ORDER BY id LIMIT 2 OFFSET 1 FOR UPDATE;
+DECLARE computed CURSOR FOR SELECT id FROM task ORDER BY id OFFSET (SELECT 10) FOR UPDATE;
 DELETE FROM task WHERE id = 1;
---@ differs: OFFSET has counted its rows already
+UPDATE task SET n = 1 WHERE id = 5;
 FETCH ALL FROM c;
+FETCH page;
+UPDATE task SET n = 2 WHERE CURRENT OF page RETURNING id;
+FETCH ALL FROM page;
+FETCH ALL FROM first;
+--@ differs: OFFSET has counted its rows already
+FETCH ALL FROM computed;
 ROLLBACK;
 
 -- A loop over a cursor fetches single rows. One over a query fetches 10 and then 50, unless it may commit.
