@@ -130,6 +130,9 @@ func (c collator) builtinCall(call *builtin.Call, args []ir.Expr) (ir.Expr, erro
 	if x, err := c.caseCall(call.Func, args); x != nil || err != nil {
 		return x, err
 	}
+	if x, err := c.caselessCall(call, args); x != nil || err != nil {
+		return x, err
+	}
 	if x, err := c.matchCall(call, args); x != nil || err != nil {
 		return x, err
 	}
@@ -301,7 +304,10 @@ func OutColumns(c *ir.Call) []ir.Col {
 	if r := ir.RoutineOf(c.Fn); r != nil && len(r.Columns) > 0 && len(c.Fn.Columns) > 0 { // with their modifiers
 		cols := make([]ir.Col, len(r.Columns))
 		for i, column := range r.Columns {
-			cols[i] = ir.Col{Name: column.Name, Type: column.Type}
+			cols[i] = ir.Col{Name: column.Name, Type: column.Type, Domain: column.Domain}
+		}
+		for i, domain := range r.OutputDomains {
+			cols[i].Domain = domain
 		}
 		return cols
 	}
@@ -371,10 +377,10 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 		}
 	}
 	if len(args) == 2 {
-		if own, err := (collator{k}).matchOperands(name, args[0], args[1]); err != nil {
+		if match, own, err := (collator{k}).matchOperands(name, args[0], args[1]); err != nil {
 			return nil, err
 		} else if own != nil {
-			return k.operator(name, "", own[0], own[1])
+			return k.operator(match, "", own[0], own[1])
 		}
 		if keys, err := (collator{k}).operands(name, args[0], args[1]); err != nil {
 			return nil, err
@@ -445,10 +451,10 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array ir.Expr
 			return nil, err
 		}
 	}
-	if own, err := (collator{k}).matchOperands(name, left, array); err != nil {
+	if match, own, err := (collator{k}).matchOperands(name, left, array); err != nil {
 		return nil, err
 	} else if own != nil {
-		return k.arrayOperator(name, "", all, own[0], own[1])
+		return k.arrayOperator(match, "", all, own[0], own[1])
 	}
 	if keys, err := (collator{k}).orderKeys(name, left, array, true); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -55,7 +56,7 @@ func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
 	if types.IsRow(x.Type().OID) {
 		return c.comparedRow(x, u)
 	}
-	if !isCollatable(x.Type()) && u == ordering {
+	if !isCollatable(x.Type()) && (u == ordering || c.equalByKey(x)) {
 		return c.orderKey(x)
 	}
 	if !isCollatable(x.Type()) {
@@ -97,6 +98,12 @@ func (c collator) comparedRow(x ir.Expr, u use) (ir.Expr, error) {
 		return x, nil
 	}
 	return out, nil
+}
+
+// isKeyedRow reports whether an operand that was a column has become a row of keys.
+func isKeyedRow(x ir.Expr) bool {
+	row, ok := x.(*ir.Row)
+	return ok && row.Present != nil
 }
 
 // own is compared under the value's own collation.
@@ -277,6 +284,9 @@ func (c collator) column(p **ir.Project, i int, u use) (*ir.Column, error) {
 			WithHint("You can choose the collation by applying the COLLATE clause to one or both expressions.")
 	}
 	x := (*p).Exprs[i]
+	if c.origin(x) == nil {
+		c.noteFields(x, col.Fields)
+	}
 	key, err := c.compared(x, d, u)
 	if err != nil || key == x {
 		return self, err
@@ -323,7 +333,12 @@ func (c collator) distinct(n ir.Node) (ir.Node, error) {
 }
 
 func (c collator) hasNondeterministic(cols []ir.Col) bool {
-	return slices.ContainsFunc(cols, func(col ir.Col) bool { return col.Collation != "" && c.named(col.Collation).order.Nondeterministic })
+	return slices.ContainsFunc(cols, func(col ir.Col) bool {
+		if rel, ok := c.composite(types.T(cmp.Or(types.ElemOf(col.Type.OID), col.Type.OID))); ok {
+			col.Fields = c.ofRelation(rel)
+		}
+		return col.Collation != "" && c.named(col.Collation).order.Nondeterministic || c.hasNondeterministic(col.Fields)
+	})
 }
 
 // firstColumns drops the columns of a plan after the first count.
@@ -340,6 +355,11 @@ func firstColumns(n ir.Node, count int) ir.Node {
 func (c collator) setOp(n *ir.SetOp) (ir.Node, error) {
 	left, right := n.Left.Cols(), n.Right.Cols()
 	for i := range n.Columns {
+		for _, fields := range [][]ir.Col{right[i].Fields, left[i].Fields} {
+			if c.hasNondeterministic(fields) {
+				n.Columns[i].Fields = fields
+			}
+		}
 		if isCollatable(n.Columns[i].Type) {
 			d := c.named(left[i].Collation).merge(c.named(right[i].Collation))
 			if n.Columns[i].Collation = d.column(); d.strength == implicitConflict && !(n.Op == "union" && n.All) && !c.b.env.Checked {

@@ -104,6 +104,9 @@ func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, erro
 			return c.callNamed(name, keys...)
 		}
 	}
+	if (u == findsElement || u == editsElements) && c.equalByKey(args[:2]...) {
+		return c.findingRow(u, name, args)
+	}
 	order, err := c.orderOf(args...)
 	if u == findsSubstring && types.CodeOf(err) == "42P22" {
 		return nil, nil
@@ -124,6 +127,19 @@ func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, erro
 			return nil, err
 		}
 	}
+	return c.callNamed(name, args...)
+}
+
+// findingRow binds a search in an array of rows whose equality a nondeterministic collation decides.
+func (c collator) findingRow(u textUse, name string, args []ir.Expr) (ir.Expr, error) {
+	if u == editsElements {
+		return nil, errNondeterministic(name + " of rows")
+	}
+	keys, err := c.orderKeys("=", args[1], args[0], true)
+	if keys == nil || err != nil {
+		return nil, err
+	}
+	args[0], args[1] = keys[1], keys[0]
 	return c.callNamed(name, args...)
 }
 

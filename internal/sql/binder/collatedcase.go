@@ -2,6 +2,7 @@ package binder
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -35,18 +36,73 @@ func (c collator) caseCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
 	return c.callNamed(builtin.ASCIICase+fn.Name, args...)
 }
 
-// matchOperands returns the operands of a pattern match under COLLATE "C", where only ASCII has cases and classes. It
-// returns nil for any other operation, and if that makes no difference. The pattern may be an array.
-func (c collator) matchOperands(op string, subject, pattern ir.Expr) ([]ir.Expr, error) {
-	op = strings.TrimPrefix(op, "!")
-	if op != "~~*" && op != "~*" && (op != "~" || !mayHaveClass(pattern)) || !c.matchesASCII(subject, pattern) {
-		return nil, nil
+// matchOperands returns the operator and the operands of a pattern match under COLLATE "C", where only ASCII has cases and
+// classes. The operands are nil for any other operation, and if that makes no difference. The pattern may be an array.
+func (c collator) matchOperands(op string, subject, pattern ir.Expr) (string, []ir.Expr, error) {
+	match := strings.TrimPrefix(op, "!")
+	if subject.Type().OID == types.CITextOID && (match == "~~" || match == "~") { // the operands become text
+		op, match = op+"*", match+"*"
+	}
+	if match != "~~*" && match != "~*" && (match != "~" || !mayHaveClass(pattern)) || !c.matchesASCII(subject, pattern) {
+		return "", nil, nil
 	}
 	args := []ir.Expr{subject, pattern}
-	if op == "~~*" {
-		return args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIISubject)
+	if match == "~~*" {
+		return op, args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIISubject)
 	}
-	return args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIIRegexp)
+	return op, args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIIRegexp)
+}
+
+// ignoresCase reports whether a function searches citext, or implements ILIKE or a match of a regular expression.
+func ignoresCase(fn *builtin.Func) bool {
+	searches := strings.HasPrefix(fn.Name, "regexp_") || slices.Contains([]string{"strpos", "replace", "split_part", "translate"}, fn.Name)
+	return searches && fn.Args[0] == types.CITextOID || strings.HasPrefix(fn.Name, "textic") || strings.HasPrefix(fn.Name, "textregex")
+}
+
+// caselessCall binds such a function under COLLATE "C". It returns nil for any other call.
+func (c collator) caselessCall(call *builtin.Call, written []ir.Expr) (ir.Expr, error) {
+	fn := call.Func
+	if fn == nil || len(written) < 2 || !ignoresCase(fn) || !c.matchesASCII(written...) {
+		return nil, nil
+	}
+	args, err := c.callArgs(call, written)
+	if err != nil {
+		return nil, err
+	}
+	if fn.SRF {
+		return c.caselessRows(fn.Name, args)
+	}
+	for i, x := range args {
+		wrapper := builtin.ASCIISubject
+		if i == 1 && strings.Contains(fn.Name, "regex") {
+			wrapper = builtin.ASCIIRegexp
+		}
+		if !isCollatable(x.Type()) {
+			continue
+		}
+		if err := c.wrap(args[i:], wrapper); err != nil {
+			return nil, err
+		}
+		if args[i], err = c.explicit(args[i], types.T(x.Type().OID)); err != nil {
+			return nil, err
+		}
+	}
+	x, err := c.callNamed(fn.Name, args...)
+	if err != nil || !isCollatable(x.Type()) {
+		return x, err
+	}
+	return c.callNamed(builtin.ASCIIResult, x)
+}
+
+// caselessRows binds a set-returning function of citext as that of text, with the flag i ahead of the written ones.
+func (c collator) caselessRows(name string, args []ir.Expr) (_ ir.Expr, err error) {
+	var flags ir.Expr = &ir.Const{Value: types.Text("i"), Typ: types.T(types.TextOID)}
+	if len(args) > 2 {
+		if flags, err = c.callNamed("textcat", flags, args[2]); err != nil {
+			return nil, err
+		}
+	}
+	return c.callNamed(builtin.ASCIICase+name, args[0], args[1], flags)
 }
 
 // matchCall binds a function of a regular expression under COLLATE "C". It returns nil for any other call.
@@ -84,7 +140,7 @@ func (c collator) matchesASCII(args ...ir.Expr) bool {
 	if call, ok := args[0].(*ir.Call); ok && call.Fn.Name == builtin.ASCIISubject {
 		return false
 	}
-	return args[0].Type().OID != types.CITextOID && c.foldsASCII(args...)
+	return c.foldsASCII(args...)
 }
 
 // mayHaveClass reports whether a regular expression may have a class of characters, a boundary of words or a flag.
@@ -97,8 +153,15 @@ var classOrFlag = regexp.MustCompile(`\\[wWsSmMyY]|\[:|\(\?[a-z]`)
 
 // wrap replaces the first arguments by calls of the named functions.
 func (c collator) wrap(args []ir.Expr, functions ...string) (err error) {
-	for i := 0; i < len(functions) && err == nil; i++ {
-		args[i], err = c.callNamed(functions[i], args[i])
+	for i, name := range functions {
+		if types.ElemOf(args[i].Type().OID) == types.CITextOID {
+			if args[i], err = c.explicit(args[i], types.T(types.ArrayOf(types.TextOID))); err != nil {
+				return err
+			}
+		}
+		if args[i], err = c.callNamed(name, args[i]); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -71,6 +71,8 @@ func (c collator) origin(x ir.Expr) []ir.Col {
 		sources = x.Elems
 	case *ir.Coalesce:
 		sources = x.Args
+	case *ir.MinMax:
+		sources = x.Args
 	case *ir.Case:
 		for _, w := range x.Whens {
 			sources = append(sources, w.Result)
@@ -85,6 +87,23 @@ func (c collator) origin(x ir.Expr) []ir.Col {
 	return nil
 }
 
+// ofElements returns the fields of the rows in an array, if one of them is not compared by its bytes; else nil.
+func (c collator) ofElements(x ir.Expr) []ir.Col {
+	if !c.b.collations.linguistic || !types.IsArray(x.Type().OID) {
+		return nil
+	}
+	fields := c.origin(x)
+	if _, needed := c.orderingOf(ir.Col{Type: x.Type(), Fields: fields}); !needed {
+		return nil
+	}
+	return fields
+}
+
+// equalByKey reports whether a nondeterministic collation within some rows, or arrays of rows, decides their equality.
+func (c collator) equalByKey(list ...ir.Expr) bool {
+	return c.b.collations.linguistic && slices.ContainsFunc(list, func(x ir.Expr) bool { return c.hasNondeterministic(c.origin(x)) })
+}
+
 // collated returns the fields of a row with the collations of its origin.
 func (c collator) collated(fields []ir.Col, row ir.Expr) []ir.Col {
 	origin := c.origin(row)
@@ -95,6 +114,9 @@ func (c collator) collated(fields []ir.Col, row ir.Expr) []ir.Col {
 	for i := range fields {
 		if fields[i].Collation == "" && isCollatable(fields[i].Type) {
 			fields[i].Collation = origin[i].Collation
+		}
+		if fields[i].Fields == nil && c.hasNondeterministic(origin[i].Fields) {
+			fields[i].Fields = origin[i].Fields
 		}
 	}
 	return fields

@@ -182,7 +182,7 @@ func (k *block) nullIf(e *sql.NullIf) (ir.Expr, error) {
 		return nil, err
 	}
 	c := eq.(*ir.Call)
-	if isSortKey(c.Args[0]) && !isSortKey(list[0]) { // a key cannot be the result
+	if isSortKey(c.Args[0]) && !isSortKey(list[0]) || (collator{k}).equalByKey(list...) { // a key cannot be the result
 		value := k.settle(list[0])
 		if value.Type().OID == types.VarcharOID {
 			value = c.Args[0].(*ir.Call).Args[0]

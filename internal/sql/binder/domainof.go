@@ -119,7 +119,8 @@ func (f domainFinder) noteOuter(e *sql.ColumnRef, c *scopeCol) {
 }
 
 // noteField records the domain of a row's field.
-func (f domainFinder) noteField(e *sql.Field, row ir.Expr) {
+func (f domainFinder) noteField(e *sql.Field, row ir.Expr, field ir.Col) {
+	f.note(e, field.Domain)
 	if rel := f.rowRelation(e.Arg, row); rel != nil {
 		if c, ok := rel.Column(e.Name); ok {
 			f.note(e, c.Domain)
@@ -143,6 +144,21 @@ func (f domainFinder) common(list []sql.Expr) types.OID {
 	domain := f.of(list[0])
 	if domain == 0 || slices.ContainsFunc(list[1:], func(e sql.Expr) bool { return f.of(e) != domain }) {
 		return 0
+	}
+	return domain
+}
+
+// ofValues returns the domain that a column of VALUES has in all lists, or 0.
+func (f domainFinder) ofValues(lists [][]sql.Expr, column int) (domain types.OID) {
+	for _, list := range lists {
+		if column >= len(list) || slices.ContainsFunc(list[:column+1], isStar) {
+			return 0
+		}
+		own := f.of(list[column])
+		if own == 0 || domain != 0 && own != domain {
+			return 0
+		}
+		domain = own
 	}
 	return domain
 }

@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -160,6 +161,16 @@ func (p polymorphicDomains) apply(r *catalog.Routine, relations []*catalog.Relat
 			r.Types[i].Domain = domain
 		}
 	}
+}
+
+// ofOutputs returns the domains of a routine's output parameters, if there are several.
+func (p polymorphicDomains) ofOutputs(r *catalog.Routine) (domains []types.OID) {
+	if outputs := r.Outputs(); len(outputs) > 1 {
+		for _, param := range outputs {
+			domains = append(domains, cmp.Or(param.Domain, p.of(param.Type.OID)))
+		}
+	}
+	return domains
 }
 
 // checkedIn reports whether a routine may assign to a domain that has rules.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
@@ -65,12 +66,18 @@ func (k *block) field(e *sql.Field) (ir.Expr, error) {
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)
 	}
-	domainFinder{k}.noteField(e, arg)
+	domainFinder{k}.noteField(e, arg, fields[i])
 	return collator{k}.selectField(arg, i, fields[i]), nil
 }
 
 // fieldsOf are the fields of a row value as far as the expression tells.
 func (k *block) fieldsOf(e sql.Expr, x ir.Expr) []ir.Col {
+	if types.IsArray(x.Type().OID) {
+		return nil
+	}
+	if isCallOf(x, builtin.HeldValue) {
+		return collator{k}.origin(x)
+	}
 	if ref, ok := e.(*sql.ColumnRef); ok {
 		if c, err := k.resolve(ref.Parts); err == nil && c != nil && len(c.from.Fields) > 0 {
 			return c.from.Fields
@@ -111,6 +118,8 @@ func rowFields(x ir.Expr) []ir.Col {
 		}
 		return fieldsOfAll(append(results, x.Else))
 	case *ir.Coalesce:
+		return fieldsOfAll(x.Args)
+	case *ir.MinMax:
 		return fieldsOfAll(x.Args)
 	case *ir.SubPlan:
 		if x.Kind == ir.ScalarPlan {

@@ -519,6 +519,9 @@ func (k *block) mergedColumn(kind ir.JoinKind, l, r scopeCol) (scopeCol, error) 
 		return scopeCol{}, err
 	}
 	m := scopeCol{name: l.name, from: ir.Col{Name: l.name, Type: typ, Collation: collator{k}.of(args...).column()}}
+	if finder := (domainFinder{k}); finder.ofColumn(l.from) == finder.ofColumn(r.from) {
+		m.from.Domain = finder.ofColumn(l.from)
+	}
 	switch kind {
 	case ir.RightJoin:
 		if m.expr = args[1]; m.expr == r.expr {

@@ -76,6 +76,32 @@ func inlinableBody(b *binder, call *ir.Call) *sql.Select {
 	return q
 }
 
+// withoutNeedlessChecks returns a call that can be inlined although its function has domains, if they have nothing to check.
+// PostgreSQL then finds the function as immutable as its body. One that is declared so stays a call, as in stored indexes.
+func (f domainFinder) withoutNeedlessChecks(call *ir.Call, written *sql.FuncCall) *ir.Call {
+	r := ir.RoutineOf(call.Fn)
+	hasRules := func(domain types.OID) bool {
+		return slices.ContainsFunc(r.Catalog.DomainChain(domain), func(d *catalog.Domain) bool { return d.NotNull || len(d.Checks) > 0 })
+	}
+	hasDomains := r.Returns.Domain != 0 || slices.ContainsFunc(r.Types, func(t catalog.TypeRef) bool { return t.Domain != 0 })
+	if !hasDomains || r.Volatility == 'i' || hasRules(r.Returns.Domain) || ir.AsksForTypes(r) {
+		return call
+	}
+	for i, p := range r.Inputs() {
+		isOfDomain := written.ArgNames == nil && i < len(written.Args) && f.k.domainOf(written.Args[i]) == p.Domain
+		if builtin.IsPolymorphic(p.Type.OID) || hasRules(p.Domain) && !isOfDomain {
+			return call
+		}
+	}
+	fn, unchecked := *call.Fn, *r
+	unchecked.Returns.Domain, unchecked.Types = 0, slices.Clone(r.Types)
+	for i := range unchecked.Types {
+		unchecked.Types[i].Domain = 0
+	}
+	fn.Routine = &unchecked
+	return &ir.Call{Fn: &fn, Args: call.Args, Typ: call.Typ}
+}
+
 // isPlaceholder reports whether an expression has a set-returning call in it, which must stay
 // even if the body does not use the argument.
 func isPlaceholder(e ir.Expr) bool {
@@ -198,7 +224,7 @@ func inlineTable(k *block, scan *ir.FuncScan) ir.Node {
 		if err != nil {
 			return err
 		}
-		if len(n.Cols()) != len(scan.Columns) || !ir.ReadOnly(n) {
+		if len(n.Cols()) != len(scan.Columns) || !ir.ReadOnly(n) || (domainFinder{k}).needChecks(n.Cols(), scan.Columns) {
 			return types.Errorf("42P13", "return type mismatch")
 		}
 		out = ir.PassThrough(n)
@@ -211,4 +237,15 @@ func inlineTable(k *block, scan *ir.FuncScan) ir.Node {
 		return scan
 	}
 	return out
+}
+
+// needChecks reports whether some columns have to pass the checks of a domain to become the wanted ones.
+func (f domainFinder) needChecks(cols, wanted []ir.Col) bool {
+	hasChecks := func(d *catalog.Domain) bool { return len(d.Checks) > 0 }
+	for i, c := range wanted {
+		if c.Domain != f.ofColumn(cols[i]) && slices.ContainsFunc(f.k.b.env.Catalog.DomainChain(c.Domain), hasChecks) {
+			return true
+		}
+	}
+	return false
 }

@@ -72,20 +72,25 @@ func isOrderOperator(op string) bool { return op == "<" || op == "<=" || op == "
 
 // orderKeys returns what an operator has to compare instead of two such values, or nil. With quantified, r is an array of them.
 func (c collator) orderKeys(op string, l, r ir.Expr, quantified bool) (keys []ir.Expr, err error) {
-	if !isOrderOperator(op) || !quantified && l.Type().OID == types.JSONBOID && !mayCompareStrings(l, r) {
+	byElements := op == "@>" || op == "<@" || op == "&&"
+	orders := isOrderOperator(op) && (quantified || l.Type().OID != types.JSONBOID || mayCompareStrings(l, r))
+	equates := (op == "=" || op == "<>" || byElements) && c.equalByKey(l, r)
+	if !orders && !equates {
 		return nil, nil
 	}
-	o, second := c.ordering(l, r), builtin.OrderKey
+	o, first, second := c.ordering(l, r), builtin.OrderKey, builtin.OrderKey
 	switch {
 	case o == nil:
 		return nil, nil
+	case byElements:
+		first, second = builtin.OrderKeys, builtin.OrderKeys
 	case quantified:
 		second = builtin.OrderKeys
 	case l.Type().OID == types.CubeOID: // no key agrees with its operators in all cases
 		sign, err := c.callNamed("cube_cmp", l, r)
 		return []ir.Expr{sign, &ir.Const{Value: types.Int(0), Typ: types.T(types.Int4OID)}}, err
 	}
-	if l, err = c.callNamed(builtin.OrderKey, l, o); err == nil {
+	if l, err = c.callNamed(first, l, o); err == nil {
 		r, err = c.callNamed(second, r, o)
 	}
 	return []ir.Expr{l, r}, err

@@ -103,7 +103,7 @@ func routineCall(k *block, f *sql.FuncCall) (ir.Expr, error) {
 		return nil, err
 	}
 	domainFinder{k}.note(f, ir.RoutineOf(call.Fn).Returns.Domain)
-	if x := inlineValue(k, call); x != nil {
+	if x := inlineValue(k, domainFinder{k}.withoutNeedlessChecks(call, f)); x != nil {
 		return x, nil
 	}
 	if r := ir.RoutineOf(call.Fn); k.clause == clauseFrom && k.setOK && r.Columns != nil {
@@ -159,6 +159,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 		return nil, err
 	}
 	domains.apply(r, k.b.relations)
+	r.OutputDomains = domains.ofOutputs(r)
 	if err := (collator{k}).passTo(r, args); err != nil {
 		return nil, err
 	}

@@ -346,6 +346,9 @@ func (k *block) target(t sql.Target) (target, error) {
 		return target{}, err
 	}
 	from := ir.Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x), Domain: domainFinder{k}.of(t.Expr)}
+	if from.Fields == nil {
+		from.Fields = collator{k}.ofElements(x)
+	}
 	return target{name: name, expr: x, from: from}, nil
 }
 
@@ -397,7 +400,7 @@ func (k *block) fieldStar(f *sql.Field) ([]target, error) {
 	k.b.env.Meanings.tracing().field(f, f.Arg, "", arg, fields)
 	var out []target
 	for i, c := range fields {
-		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: ir.Col{Fields: c.Fields, Collation: c.Collation}})
+		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: ir.Col{Fields: c.Fields, Collation: c.Collation, Domain: c.Domain}})
 	}
 	return out, nil
 }

@@ -130,6 +130,7 @@ func (k *block) valuesQuery(q *sql.Select) (ir.Node, error) {
 			rows[r][i] = column[r]
 		}
 		n.Columns = append(n.Columns, ir.Col{Name: "column" + strconv.Itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
+		n.Columns[i].Domain = domainFinder{k}.ofValues(q.Values, i)
 	}
 	return k.orderOutput(q, n)
 }

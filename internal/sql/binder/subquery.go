@@ -221,7 +221,7 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 		}
 		s.Left = append(s.Left, call.Args[0])
 		s.Fns = append(s.Fns, call.Fn)
-		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) || isCallOf(call.Args[1], builtin.OrderKey) {
+		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) || isCallOf(call.Args[1], builtin.OrderKey) || isKeyedRow(call.Args[1]) {
 			keyed.Exprs[i], keyed.Columns[i].Type, s.Plan = call.Args[1], want[i], keyed
 		}
 		if _, ok := call.Args[1].(*ir.Column); !ok {

@@ -152,8 +152,8 @@ func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 	if !q.SetAll && (collator{k}).hasNondeterministic(cte.Columns) {
 		return errNondeterministic("a recursive UNION")
 	}
-	for i := range cte.Columns {
-		cte.Columns[i].Table, cte.Columns[i].Num, cte.Columns[i].Domain = 0, 0, 0
+	for i, c := range cte.Columns {
+		cte.Columns[i].Table, cte.Columns[i].Num, cte.Columns[i].Domain = 0, 0, domainFinder{k}.ofColumn(c)
 	}
 	in := k.inner()
 	in.ctes = &cteScope{up: k.ctes, cte: cte, working: true}
@@ -163,6 +163,11 @@ func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 	}
 	if len(next.Cols()) != len(cte.Columns) {
 		return types.Errorf("42601", "each UNION query must have the same number of columns")
+	}
+	for i, c := range next.Cols() {
+		if (domainFinder{k}).ofColumn(c) != cte.Columns[i].Domain { // PostgreSQL refuses the query
+			cte.Columns[i].Domain = 0
+		}
 	}
 	cte.Recursive, err = k.recursiveTypes(cte, next)
 	return err
@@ -179,7 +184,7 @@ func (k *block) recursiveTypes(cte *ir.CTE, next ir.Node) (ir.Node, error) {
 				cte.Name, i+1, types.FormatType(c.Type), types.FormatType(got)).
 				WithHint("Cast the output of the non-recursive term to the correct type.")
 		}
-		if got.OID != types.UnknownOID && !sameFields(c.Fields, next.Cols()[i].Fields) {
+		if got.OID != types.UnknownOID && !types.IsArray(got.OID) && !sameFields(c.Fields, next.Cols()[i].Fields) {
 			return nil, types.Errorf("42846", "UNION could not convert rows of column %q to those of the first term", c.Name)
 		}
 	}

@@ -72,7 +72,9 @@ func orderKeyFuncs() map[string]typedFunc {
 					return types.Null, err
 				}
 				b := types.AppendKey(key.AsBytes(), a[2], false, false)
-				b = binary.BigEndian.AppendUint32(types.AppendBinary(b, types.T(args[0]), a[0]), uint32(len(b)))
+				start := len(b)
+				b = types.AppendBinary(appendNaming(b, a[0]), types.T(args[0]), a[0])
+				b = binary.BigEndian.AppendUint32(b, uint32(start))
 				return types.Text(hex.EncodeToString(b)), checkSize(2 * int64(len(b)))
 			}
 		},
@@ -93,7 +95,10 @@ func heldValue(ctx *Context, holder types.Value, oid types.OID) (types.Value, er
 	case types.KindText:
 		b, err := hex.DecodeString(holder.AsText())
 		if end := len(b) - 4; err == nil && end >= 0 && int(binary.BigEndian.Uint32(b[end:])) <= end {
-			return types.ParseBinaryWith(types.T(oid), b[binary.BigEndian.Uint32(b[end:]):end], ctx.IO().Labels)
+			if names, value, ok := cutNaming(b[binary.BigEndian.Uint32(b[end:]):end]); ok {
+				v, err := types.ParseBinaryWith(types.T(oid), value, ctx.IO().Labels)
+				return names.apply(v), err
+			}
 		}
 	}
 	return types.Null, types.Errorf("22023", "invalid argument of %s", HeldValue)

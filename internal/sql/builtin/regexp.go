@@ -70,7 +70,9 @@ func regexpFlags(flags string) (goFlags string, literal bool, err error) {
 			goFlags = strings.ReplaceAll(goFlags, "s", "")
 		case 'q':
 			literal = true
-		case 'g', 'c', 's', 't', 'x', 'e':
+		case 'c': // the later letter wins
+			goFlags = strings.ReplaceAll(goFlags, "i", "")
+		case 'g', 's', 't', 'x', 'e':
 		default:
 			return "", false, types.Errorf("22023", "invalid regular expression option: \"%c\"", f)
 		}

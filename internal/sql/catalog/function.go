@@ -220,6 +220,8 @@ type Routine struct {
 	Returns TypeRef
 	// Columns are those of a result that is a row; nil for a value, or a record of unknown shape.
 	Columns []Column
+	// OutputDomains are the domains of Columns that are output parameters, or nil. The call does not check them.
+	OutputDomains []types.OID
 	// Spread asks for rows of Columns, as FROM wants them, instead of one value per row.
 	Spread bool
 	// Contained and OnShards are Catalog.SelfContained and Catalog.Portable.

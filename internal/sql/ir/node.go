@@ -22,7 +22,7 @@ type Col struct {
 	Type  types.Type
 	Table types.OID
 	Num   int16
-	// Fields are the fields of a column of type record, where they are known.
+	// Fields are the fields of a column of type record, where they are known. An array of rows has them for their collations.
 	Fields []Col
 	// Collation names the collation of text; "" is the database's default. Only the binder keeps it up.
 	Collation string

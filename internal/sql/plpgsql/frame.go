@@ -219,7 +219,25 @@ func (f *frame) rowAsResult(row types.Row, s *shape) (types.Value, error) {
 	if !types.IsRow(r.Returns.Type.OID) || len(row) == 1 && types.IsRow(s.types[0].OID) && (len(r.Columns) != 1 || r.Columns[0].Type.OID != s.types[0].OID) {
 		return f.asResult(row[0], s.types[0])
 	}
-	return f.asResult(s.record(row), r.Returns.Type)
+	v, err := f.asResult(s.record(row), r.Returns.Type)
+	if err != nil {
+		return v, err
+	}
+	return v, f.checkOutputs(v.AsRecord(), s)
+}
+
+// checkOutputs holds the fields of a result to the domains of the output parameters, unless the query's columns have those.
+// It lets NULL pass, which may come from an outer join.
+func (f *frame) checkOutputs(fields []types.Value, query *shape) error {
+	for i, domain := range f.routine.OutputDomains {
+		if domain == 0 || fields[i].IsNull() || i < len(query.declared) && query.declared[i] == domain {
+			continue
+		}
+		if err := f.checkDomain(fields[i], catalog.TypeRef{Type: f.routine.Columns[i].Type, Domain: domain}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // emit adds a value of the result type to the rows.
