@@ -76,30 +76,41 @@ func inlinableBody(b *binder, call *ir.Call) *sql.Select {
 	return q
 }
 
-// withoutNeedlessChecks returns a call that can be inlined although its function has domains, if they have nothing to check.
-// PostgreSQL then finds the function as immutable as its body. One that is declared so stays a call, as in stored indexes.
+// withoutNeedlessChecks returns a call that can be inlined although its parameters have domains, if it passes columns of
+// those. PostgreSQL then finds the function as immutable as its body. One that is declared so stays a call, as in stored
+// indexes. So does one with any other use of a domain, whose later constraints would keep a dump from being restored.
 func (f domainFinder) withoutNeedlessChecks(call *ir.Call, written *sql.FuncCall) *ir.Call {
 	r := ir.RoutineOf(call.Fn)
-	hasRules := func(domain types.OID) bool {
-		return slices.ContainsFunc(r.Catalog.DomainChain(domain), func(d *catalog.Domain) bool { return d.NotNull || len(d.Checks) > 0 })
-	}
-	hasDomains := r.Returns.Domain != 0 || slices.ContainsFunc(r.Types, func(t catalog.TypeRef) bool { return t.Domain != 0 })
-	if !hasDomains || r.Volatility == 'i' || hasRules(r.Returns.Domain) || ir.AsksForTypes(r) {
+	hasDomains := slices.ContainsFunc(r.Types, func(t catalog.TypeRef) bool { return t.Domain != 0 })
+	if !hasDomains || r.Volatility == 'i' || written.ArgNames != nil || ir.AsksForTypes(r) {
 		return call
 	}
 	for i, p := range r.Inputs() {
-		isOfDomain := written.ArgNames == nil && i < len(written.Args) && f.k.domainOf(written.Args[i]) == p.Domain
-		if builtin.IsPolymorphic(p.Type.OID) || hasRules(p.Domain) && !isOfDomain {
+		if builtin.IsPolymorphic(p.Type.OID) {
+			return call
+		}
+		if p.Domain != 0 && (i >= len(written.Args) || f.ofPassedColumn(written.Args[i], call.Args[i]) != p.Domain) {
 			return call
 		}
 	}
 	fn, unchecked := *call.Fn, *r
-	unchecked.Returns.Domain, unchecked.Types = 0, slices.Clone(r.Types)
+	unchecked.Types = slices.Clone(r.Types)
 	for i := range unchecked.Types {
 		unchecked.Types[i].Domain = 0
 	}
 	fn.Routine = &unchecked
 	return &ir.Call{Fn: &fn, Args: call.Args, Typ: call.Typ}
+}
+
+// ofPassedColumn returns the domain of an argument that is a table's column, or 0. A printed definition casts it to its base type.
+func (f domainFinder) ofPassedColumn(written sql.Expr, bound ir.Expr) types.OID {
+	if _, unchanged := bound.(*ir.Column); !unchanged {
+		return 0
+	}
+	if cast, ok := written.(*sql.Cast); ok {
+		written = cast.Arg
+	}
+	return f.k.domainOf(written)
 }
 
 // isPlaceholder reports whether an expression has a set-returning call in it, which must stay

@@ -1,7 +1,7 @@
 -- Recursive queries, VALUES, joins and the columns of functions keep their domains.
 CREATE DOMAIN positive AS int CHECK (VALUE > 0);
 CREATE DOMAIN label AS text NOT NULL;
-CREATE DOMAIN mail AS text;
+CREATE DOMAIN mail AS varchar(20);
 CREATE TABLE stock (id int PRIMARY KEY, amount positive, name label, contact mail);
 INSERT INTO stock VALUES (1, 1, 'a', 'A@x'), (2, 20, 'b', 'b@X');
 WITH RECURSIVE r (n, seen) AS (SELECT amount, '' FROM stock WHERE id = 1 UNION ALL SELECT (n + 1)::positive, pg_typeof(n)::text FROM r WHERE n < 2)
@@ -30,9 +30,9 @@ SELECT * FROM shifted(-1);
 SELECT * FROM negated(1);
 SELECT * FROM negated(1::positive);
 SELECT * FROM emptied();
--- A function in SQL is as immutable as its body, if its domains have nothing to check.
+-- A function in SQL is as immutable as its body, if it gets columns of the domains of its parameters.
 CREATE FUNCTION doubled(x positive) RETURNS int LANGUAGE sql AS $$ SELECT x * 2 $$;
-CREATE FUNCTION folded(x mail) RETURNS mail LANGUAGE sql AS $$ SELECT lower(x) $$;
+CREATE FUNCTION folded(x mail) RETURNS text LANGUAGE sql AS $$ SELECT lower(x) $$;
 CREATE UNIQUE INDEX ON stock (doubled(amount));
 CREATE UNIQUE INDEX ON stock (folded(contact));
 INSERT INTO stock VALUES (3, 20, 'c', 'c@x');
@@ -46,5 +46,3 @@ INSERT INTO stock VALUES (3, 30, 'c', 'a@X');
 INSERT INTO stock VALUES (3, 30, 'c', 'c@X') RETURNING *;
 SELECT id FROM stock WHERE folded(contact) = 'c@x';
 SELECT folded('x');
--- A restore would refuse the index, now that the result is checked.
-DROP INDEX stock_folded_idx;
