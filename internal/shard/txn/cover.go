@@ -112,9 +112,8 @@ func (l *Locks) drop(id ID, lock string, covered func(string) bool, marks []int)
 			l.release(id, key)
 			return true
 		})
-		kept := runBytes(keys[r])
-		l.grow(kept - r.bytes)
-		r.keys, r.bytes = keys[r], kept
+		l.grow(runBytes(keys[r]) - runBytes(r.keys))
+		r.keys = keys[r]
 		left += len(r.keys)
 		return len(r.keys) == 0
 	})

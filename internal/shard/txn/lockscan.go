@@ -25,7 +25,7 @@ type lockedKey struct {
 // of LockNew. The caller must close it.
 func (t *Tx) scanLocks(lo, hi []byte) *lockScan {
 	s := new(lockScan)
-	for key, mode := range t.locks.requestedBy(t.ID) {
+	for key, mode := range t.locks.Of(t.ID) {
 		if key >= string(lo) && (hi == nil || key < string(hi)) {
 			s.table = append(s.table, lockedKey{[]byte(key), mode})
 		}

@@ -13,15 +13,11 @@ import (
 type run struct {
 	id    ID
 	keys  []string
-	bytes int64    // runBytes of keys
 	apart []string // keys that have a lock of their own by now, held by id
 }
 
 // maxRuns bounds the runs of all transactions: whoever wants a lock looks into each.
 var maxRuns = threshold.Of("txn.maxRuns", 8, 1, 3)
-
-// runsBytesMost bounds the memory of one transaction's runs, which cannot spill.
-var runsBytesMost = threshold.Of[int64]("txn.runsBytesMost", 32<<20, 512, 16<<10)
 
 func (r *run) has(key string) bool {
 	if n := len(r.keys); key < r.keys[0] || key > r.keys[n-1] {
@@ -51,8 +47,7 @@ func (l *Locks) AcquireRun(id ID, keys []string) (bool, error) {
 	if l.overflowOf(id) != nil {
 		return false, nil
 	}
-	bytes := runBytes(keys)
-	if l.hasMany(id, len(keys)) && !l.hasRoomInRuns(id, bytes) {
+	if l.hasMany(id, len(keys)) {
 		l.beginOverflow(id)
 		return false, nil
 	}
@@ -68,20 +63,8 @@ func (l *Locks) AcquireRun(id ID, keys []string) (bool, error) {
 	r := l.mu.runs[at]
 	l.mu.held[id] = append(l.mu.held[id], grip{run: r, from: len(r.keys)})
 	r.keys = append(r.keys, keys...)
-	r.bytes += bytes
-	l.grow(bytes)
+	l.grow(runBytes(keys))
 	return true, nil
-}
-
-// hasRoomInRuns reports whether a transaction's runs may take more bytes. A key costs far less in a run than in the table
-// or in an overflow, so runs get as much memory as an overflow's log. mu is held.
-func (l *Locks) hasRoomInRuns(id ID, bytes int64) bool {
-	for _, r := range l.mu.runs {
-		if r.id == id {
-			bytes += r.bytes
-		}
-	}
-	return !l.budget.Crowded() && bytes <= min(l.logBytes(), runsBytesMost)
 }
 
 // runBytes is what keys of a run take in memory.
@@ -122,9 +105,7 @@ func (l *Locks) cut(r *run, from int) {
 		l.release(r.id, key)
 		return true
 	})
-	freed := runBytes(r.keys[from:])
-	r.bytes -= freed
-	l.grow(-freed)
+	l.grow(-runBytes(r.keys[from:]))
 	clear(r.keys[from:])
 	if r.keys = r.keys[:from]; from == 0 {
 		l.mu.runs = slices.DeleteFunc(l.mu.runs, func(other *run) bool { return other == r })
@@ -133,16 +114,6 @@ func (l *Locks) cut(r *run, from int) {
 
 // Of gives the keys that a transaction has locked, a table's once for each mode. The caller must not ask the table meanwhile.
 func (l *Locks) Of(id ID) iter.Seq2[string, Mode] {
-	return l.locksOf(id, func(r *run) []string { return r.keys })
-}
-
-// requestedBy is Of without the keys that only LockNew has asked for.
-func (l *Locks) requestedBy(id ID) iter.Seq2[string, Mode] {
-	return l.locksOf(id, func(r *run) []string { return r.apart })
-}
-
-// locksOf is Of with the keys that ofRun selects of each run.
-func (l *Locks) locksOf(id ID, ofRun func(*run) []string) iter.Seq2[string, Mode] {
 	return func(yield func(string, Mode) bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -154,7 +125,7 @@ func (l *Locks) locksOf(id ID, ofRun func(*run) []string) iter.Seq2[string, Mode
 			case g.run == nil:
 				modes, _ = l.mu.locks[g.key].modes(id)
 			default:
-				keys = ofRun(g.run)
+				keys = g.run.keys
 			}
 			for _, key := range keys {
 				for mode := range modes.all() {

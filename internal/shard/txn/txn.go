@@ -353,7 +353,7 @@ func (t *Tx) Batch(withLocks bool) *storage.Batch {
 		c.add(&b, []byte(c.key))
 	}
 	if withLocks {
-		for key, mode := range t.locks.requestedBy(t.ID) {
+		for key, mode := range t.locks.Of(t.ID) {
 			if mode < Update || t.buf.find([]byte(key)) == none {
 				b.Lock([]byte(key), uint8(mode))
 			}
