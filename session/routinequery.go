@@ -60,7 +60,9 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 	}
 	planned := po.statement.entry.query
 	res := &plpgsql.Result{Columns: planned.Fields(), Rows: q.host.NewRows()}
+	skipped := int64(0)
 	if po.locks != nil { // it outlives the portal
+		skipped = po.locks.keys.Skip
 		res.Columns, res.Locked, res.InBlock = res.Columns[:len(po.columns)], po.locks, q.host.inBlock()
 		po.locks = nil
 	}
@@ -79,7 +81,7 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 		return nil, errors.Join(err, res.Rows.Close())
 	}
 	workloadRecorder{s}.ofRoutine(po.statement)
-	if res.Count = int64(res.Rows.Len()); planned.Kind != "SELECT" {
+	if res.Count = max(0, int64(res.Rows.Len())-skipped); planned.Kind != "SELECT" {
 		res.Count = po.result.Count()
 	}
 	return res, nil

@@ -105,7 +105,7 @@ func computesAfterOffset(p *ir.Project) bool {
 func (x keyExposer) withoutOffset(l *ir.Limit) *ir.Limit {
 	offset, known := rowCountOf(l.Offset)
 	count, bounded := rowCountOf(l.Count)
-	if x.altered || x.watched || !known || l.Ties != nil || l.Count != nil && (!bounded || count > math.MaxInt64-offset) {
+	if x.altered || x.watched || !known || l.Ties != nil || l.Count != nil && (!bounded || count == 0 || count > math.MaxInt64-offset) {
 		return l
 	}
 	out := *l
