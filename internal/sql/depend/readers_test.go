@@ -130,6 +130,7 @@ func TestEarlierTextRules(t *testing.T) {
 		CREATE INDEX printed ON code ((r::text)); CREATE INDEX digest ON code (md5(v::text)); CREATE INDEX number ON code ((id::text));
 		CREATE INDEX divided ON code (substring(s, '(a|ab)(b*)')); CREATE INDEX undivided ON code (substring(s, '(.*)@(.*)'));
 		CREATE INDEX folded ON code (lower(raw)); CREATE INDEX unicode ON code (lower(s)); CREATE INDEX blanks ON code (octet_length(free));
+		CREATE INDEX cased ON code (regexp_replace(s, 'a', 'x', 'ic')); CREATE INDEX caseless ON code (regexp_replace(s, 'a', 'c', 'i'));
 		CREATE INDEX deep ON code ((j #>> '{a,b}')); CREATE INDEX shallow ON code ((j #>> '{a}'))`)
 	expect := func(when, doubts string, used bool) {
 		t.Helper()
@@ -164,7 +165,7 @@ func TestEarlierTextRules(t *testing.T) {
 	}
 	env.Catalog = edit.Finish(env.Catalog.Version() + 1)
 	expect("of release 0.6.0", check+"; index partial; index padded; index frugal; index word; index alpha; index similar_; index path; index printed; index digest; "+
-		"index divided; index folded; index blanks; index deep", false)
+		"index divided; index folded; index blanks; index cased; index deep", false)
 	env = applied(t, env, "REINDEX TABLE code")
 	expect("after REINDEX", check, true)
 }

@@ -26,8 +26,8 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
-			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || ordersByKey(e) || mayPassDuplicates(e) ||
-				strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
+			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || mayRestoreCase(e) || ordersByKey(e) ||
+				mayPassDuplicates(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -117,6 +117,18 @@ func mayMixGreed(c *Call) bool {
 	text, mayHaveFlags := pattern.Value.AsText(), len(c.Args) > 2 && (c.Fn.Name != "regexp_replace" || len(c.Args) > 3)
 	return frugalQuantifier.MatchString(text) || builtin.DividesMatches(text, "") ||
 		mayHaveFlags && (builtin.DividesMatches(text, "i") || builtin.DividesMatches(text, "ix"))
+}
+
+// mayRestoreCase reports whether a call of a regular expression may have the flag c, which release 0.6.0 ignored.
+func mayRestoreCase(c *Call) bool {
+	first := 2
+	if c.Fn.Name == "regexp_replace" {
+		first = 3
+	}
+	return strings.HasPrefix(c.Fn.Name, "regexp_") && slices.ContainsFunc(c.Args[min(first, len(c.Args)):], func(arg Expr) bool {
+		flags, known := Unrelabel(arg).(*Const)
+		return IsStringType(arg.Type().OID) && (!known || flags.Value.Kind() == types.KindText && strings.Contains(flags.Value.AsText(), "c"))
+	})
 }
 
 // letterClass matches the classes of a regular expression that release 0.6.0 filled differently.
