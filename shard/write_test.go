@@ -149,6 +149,18 @@ func TestUpsertBesideRemoval(t *testing.T) {
 	}
 }
 
+// TestRespelledKeyAwaitsReferences changes a key to an equal value, which the rows that refer to it must follow.
+func TestRespelledKeyAwaitsReferences(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	a, b := s.session(), s.session()
+	a.run("CREATE TABLE t (id numeric PRIMARY KEY, n int); INSERT INTO t VALUES (1.0, 0)")
+	a.run("BEGIN; SELECT FROM t FOR KEY SHARE")
+	defer a.run("ROLLBACK")
+	b.run("SET lock_timeout = 1; UPDATE t SET id = 1.0, n = 1")
+	b.refused("UPDATE t SET id = 1.00", "55P03")
+}
+
 // TestUpsertLocks holds ON CONFLICT to the locks of PostgreSQL: DO NOTHING leaves none on a row that
 // is there, and DO UPDATE one that lets others point to the row, unless it sets a key. A plain
 // INSERT does not wait for those who share the row that is in its way.

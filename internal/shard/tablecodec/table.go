@@ -259,11 +259,13 @@ func (t *Table) ColumnsOf(x *Index, attrs []int) []bool {
 	return need
 }
 
-// SameKeys reports whether two rows are equal in all columns that a foreign key may reference.
+// SameKeys reports whether two rows have the same stored values in all columns that a foreign key may reference. A key's
+// actions also follow a change to an equal value, such as 1.0 to 1.00.
 func (t *Table) SameKeys(a, b types.Row) bool {
 	var buf [2][64]byte
 	return !slices.ContainsFunc(t.referable, func(i int) bool {
-		return !bytes.Equal(types.AppendKey(buf[0][:0], a[i], false, false), types.AppendKey(buf[1][:0], b[i], false, false))
+		typ := t.Types[i : i+1]
+		return !bytes.Equal(types.AppendRow(buf[0][:0], typ, a[i:i+1]), types.AppendRow(buf[1][:0], typ, b[i:i+1]))
 	})
 }
 
