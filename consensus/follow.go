@@ -62,9 +62,8 @@ func (m *members) newEndpoints(ctx context.Context, known []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, touchEvery)
 	defer cancel()
 	isKnown := func(endpoint string) bool { return slices.Contains(known, endpoint) }
-	list, err := hedged(ctx, m, func(s *etcdStore, ctx context.Context) ([]Member, error) {
-		return s.voters(ctx, clientv3.WithSerializable())
-	})
+	current, _ := m.current() // hedging would prefer a member that answers, even if it is stale
+	list, err := m.all()[current].voters(ctx, clientv3.WithSerializable())
 	if err != nil || len(slices.DeleteFunc(clientAddresses(list), isKnown)) == 0 {
 		return nil
 	}
