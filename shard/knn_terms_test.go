@@ -311,6 +311,7 @@ func TestOrderOfLongLists(t *testing.T) {
 		old.same(search(reader))
 	}
 	old.run("COMMIT")
+	s.run("UPDATE v SET readers = readers || 20 WHERE id % 4 > 0") // too many postings to look up
 	closeShard(t, db.Shard)
 	db = openWithCache(t, fs)
 	s = db.session()

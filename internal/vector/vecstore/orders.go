@@ -96,6 +96,7 @@ type order struct {
 
 	floor    atomic.Uint64 // the oldest snapshot that it serves; 0 until it is built
 	searches atomic.Int64
+	width    atomic.Int64                     // the members of the row that was coded last
 	unwanted atomic.Bool                      // orderYield applies, until its next search
 	mirrored atomic.Bool                      // this standby keeps it, because its primary has it
 	fitted   atomic.Pointer[catalog.Relation] // the last definition that was found to fit

@@ -47,6 +47,7 @@ func (r *order) code(v storage.Version, b *memberBuffers, f func(key, coded []by
 		return err
 	}
 	r.units.add(v.Key, 1)
+	r.width.Store(int64(len(keys)))
 	member := vecindex.Member{RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector}
 	b.coded = r.codes.AppendCoded(b.coded[:0], member)
 	b.bare = vecindex.AppendBare(b.bare[:0], member)

@@ -26,6 +26,8 @@ var (
 	notesPerBatch = threshold.Of("vecstore.notesPerBatch", 64, 2, 512)
 	// notesAwaited is the most notes that a search resolves. For more, see orders_backlog.go.
 	notesAwaited = threshold.Of("vecstore.notesAwaited", 2048, 2, 128)
+	// untidyMembersMax bounds the members that notes add before a Tidy, until which each takes the memory of all codes.
+	untidyMembersMax = threshold.Of[int64]("vecstore.untidyMembersMax", 1<<16, 64, 1024)
 )
 
 // ofRow returns the orders of the table that a key belongs to, if it is a row's key or the start of a range of such.
@@ -187,7 +189,7 @@ func (u *unitRows) restore(c unitCounts) {
 // catchUp resolves all notes for a search, and returns the keys of those up to a time that the store cannot
 // resolve yet. ok is false if the order cannot serve the search.
 func (r *order) catchUp(upTo hlc.Timestamp) (uncertain []string, ok bool) {
-	if n := r.notes.count.Load(); n > int64(notesAwaited) || n > 0 && r.notes.hasUnread() {
+	if n := r.notes.count.Load(); n > int64(notesAwaited) || n*r.width.Load() > untidyMembersMax || n > 0 && r.notes.hasUnread() {
 		return nil, false
 	} else if n > 0 {
 		left, err := r.resolve(math.MaxInt, nil)
@@ -205,6 +207,7 @@ func (r *order) catchUp(upTo hlc.Timestamp) (uncertain []string, ok bool) {
 
 // drain resolves as many notes as there are now, in batches between which searches get their turn.
 func (r *order) drain(ctx context.Context) error {
+	untidy := int64(0)
 	for n, count := 0, int(r.notes.count.Load()); n < count && ctx.Err() == nil; {
 		if err := r.notes.refill(r.store); err != nil {
 			return err
@@ -212,7 +215,9 @@ func (r *order) drain(ctx context.Context) error {
 		if _, err := r.resolve(notesPerBatch, nil); err != nil {
 			return err
 		}
-		if n += notesPerBatch; n%orderStepRows < notesPerBatch {
+		untidy += int64(notesPerBatch) * r.width.Load()
+		if n += notesPerBatch; n%orderStepRows < notesPerBatch || untidy > untidyMembersMax {
+			untidy = 0
 			if err := r.tidyAndPersist(); err != nil {
 				return err
 			}

@@ -15,8 +15,12 @@ import (
 // many values instead has its codes once, under codedOncePrefix, and for each value a posting without codes, under
 // postingPrefix. A search looks up the rows of the postings that it selects.
 
-// copiesMax is the most members that repeat a row's codes.
-var copiesMax = threshold.Of("vecstore.copiesMax", 64, 1, 4)
+var (
+	// copiesMax is the most members that repeat a row's codes.
+	copiesMax = threshold.Of("vecstore.copiesMax", 64, 1, 4)
+	// rowsPerPosting is the number of rows that are coded once, for each selected posting, below which a search scans them all.
+	rowsPerPosting = threshold.Of("vecstore.rowsPerPosting", 8, 1, 64)
+)
 
 var (
 	codedOncePrefix = binary.BigEndian.AppendUint64(nil, uint64(filterterm.Reserved))
@@ -57,30 +61,46 @@ func (r *order) postings(ranges []vecindex.KeyRange) *vecindex.Selection {
 	return r.codes.Select(own)
 }
 
-// estimate returns the size of selectCoded's result, without reading a posting.
-func (r *order) estimate(ranges []vecindex.KeyRange) int {
+// lookupsFor returns the ranges of coded members that a search of some ranges scans, and the postings whose rows it looks up,
+// if any. If those are many, it scans all rows that are coded once instead.
+func (r *order) lookupsFor(ranges []vecindex.KeyRange) (scanned []vecindex.KeyRange, postings *vecindex.Selection) {
 	switch {
+	case len(r.layout.Fields) > 0 && isWhole(ranges):
+		return withoutPostings(), nil
 	case !r.codes.MayHaveBare():
-		return r.codes.Select(slices.Clone(ranges)).Rows
-	case isWhole(ranges):
-		return r.codes.Select(withoutPostings()).Rows
+		return ranges, nil
 	}
-	return r.codes.Select(slices.Clone(ranges)).Rows + membersPerPosting*r.postings(ranges).Rows
+	postings = r.postings(ranges)
+	codedOnce := vecindex.KeyRange{Lo: codedOncePrefix, Hi: postingPrefix}
+	if postings.Rows > 0 && rowsPerPosting*postings.Rows > r.codes.Select([]vecindex.KeyRange{codedOnce}).Rows {
+		return append(slices.Clip(ranges), codedOnce), nil
+	}
+	return ranges, postings
+}
+
+// estimate returns Selection.Rows for the result of selectCoded, without reading a posting.
+func (r *order) estimate(ranges []vecindex.KeyRange) int {
+	scanned, postings := r.lookupsFor(slices.Clone(ranges))
+	rows := r.codes.Select(scanned).Rows
+	if postings != nil {
+		rows += membersPerPosting * postings.Rows
+	}
+	return rows
 }
 
 // selectCoded selects the coded members in some ranges, and those that the ranges' postings lead to. The result's floor also
 // holds for the postings, since they are selected earlier.
 func (r *order) selectCoded(ranges []vecindex.KeyRange) (*vecindex.Selection, error) {
-	switch {
-	case !r.codes.MayHaveBare():
-		return r.codes.Select(ranges), nil
-	case isWhole(ranges):
-		return r.codes.Select(withoutPostings()), nil
+	scanned, postings := r.lookupsFor(ranges)
+	if postings == nil {
+		return r.codes.Select(scanned), nil
 	}
-	all := slices.Clone(ranges)
-	err := r.postings(ranges).EachRowKey(func(rowKey []byte) {
+	scanned = slices.Clip(scanned)
+	err := postings.EachRowKey(func(rowKey []byte) {
 		end := slices.Concat(codedOncePrefix, rowKey, []byte{0})
-		all = append(all, vecindex.KeyRange{Lo: end[:len(end)-1], Hi: end})
+		scanned = append(scanned, vecindex.KeyRange{Lo: end[:len(end)-1], Hi: end})
 	})
-	return r.codes.Select(all), err
+	sel := r.codes.Select(scanned)
+	sel.Rows += membersPerPosting * postings.Rows
+	return sel, err
 }

@@ -65,8 +65,11 @@ func (o Order) Ranges(terms []filterterm.Term) (ranges []vecindex.KeyRange, serv
 // Estimate returns the size of a selection of some ranges, in members that are scanned in sequence.
 func (o Order) Estimate(ranges []vecindex.KeyRange) int { return o.r.estimate(ranges) }
 
-// Rows estimates the rows of the table, as the order's members and the versions that it has yet to read.
-func (o Order) Rows() int { return o.r.members() + int(o.r.notes.count.Load()) }
+// Rows estimates the rows of the table, as those of the order and the versions that it has yet to read.
+func (o Order) Rows() int {
+	rows, _ := o.r.units.counts()
+	return rows + int(o.r.notes.count.Load())
+}
 
 // Selection is the members of an order among which one search looks.
 type Selection struct {
