@@ -100,17 +100,10 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 		return nil, err
 	}
 	if rowForRow := !grouped && !q.Distinct && len(on)+len(k.windows)+len(k.sets) == 0; rowForRow {
-		lifter := lockLifter{outer: len(q.Locking) > 0, written: q.Limit != nil && len(q.OrderBy) == 0}
-		if node, locks, targets = lifter.liftInto(node, locks, targets); lifter.written && !readsAll(limit, node) {
-			lockOnDemand(node)
-		}
+		node, locks, targets = withInnerLocks(q, limit, node, locks, targets)
 	}
 	if grouped {
-		if having, err = (collator{k}).group(by, having, targets); err != nil {
-			return nil, err
-		}
-		node, by, targets = k.groupedSets(node, by, targets)
-		if node, targets, err = k.aggregate(node, by, having, targets); err != nil {
+		if node, targets, err = groupRows(k, node, by, having, targets); err != nil {
 			return nil, err
 		}
 	}
@@ -121,6 +114,26 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 		return nil, err
 	}
 	return k.finish(q, projectTargets(node, targets), shown, keys, on, locks, limit)
+}
+
+// withInnerLocks lifts the locks of a query's FROM items into the query, which returns one row for each of theirs.
+func withInnerLocks(q *sql.Select, limit *ir.Limit, from ir.Node, locks []*ir.Lock, targets []target) (ir.Node, []*ir.Lock, []target) {
+	lifter := lockLifter{outer: len(q.Locking) > 0, written: q.Limit != nil && len(q.OrderBy) == 0}
+	from, locks, targets = lifter.liftInto(from, locks, targets)
+	if lifter.written && !readsAll(limit, from) {
+		lockOnDemand(from)
+	}
+	return from, locks, targets
+}
+
+// groupRows stacks the aggregation of a block on its input.
+func groupRows(k *block, input ir.Node, by grouping, having ir.Expr, targets []target) (ir.Node, []target, error) {
+	having, err := collator{k}.group(by, having, targets)
+	if err != nil {
+		return nil, nil, err
+	}
+	input, by, targets = k.groupedSets(input, by, targets)
+	return k.aggregate(input, by, having, targets)
 }
 
 // where binds a condition over the block's input.
