@@ -20,7 +20,7 @@ func (n *Node) watchdog() {
 	every, limit := min(time.Second, profile.Renew), max(profile.TTL, minStall)
 	meter := stallMeter{interval: every}
 	stuck, beat := false, wal.LSN(0)
-	for retry.Tick(n.ctx, every) == nil {
+	for retry.Sleep(n.ctx, every) == nil {
 		n.mu.Lock()
 		primary := n.mu.core.role == Primary // it renews its lease even before it serves
 		serving := primary && n.mu.core.primary.serving
