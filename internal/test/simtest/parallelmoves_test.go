@@ -18,8 +18,10 @@ func (c *scenario) loadWide() {
 // TestMovesRunSideBySide drains a shard into two others. A router dies amid both moves, and the other resumes them.
 func TestMovesRunSideBySide(t *testing.T) {
 	play(t, 3, ha.SemiSync, func(c *scenario) {
-		c.loadWide()
-		c.run("CALL helios.set_weight(3, 0, max_mb_per_second => 1)") // or a move may end between two polls
+		// Each move has over 6 MB, at 8 MB/s. A faster one could end between two polls, and a lower limit allows only one.
+		c.run("CREATE TABLE wide (id int PRIMARY KEY, pad text)", "INSERT INTO wide SELECT generate_series(1, 2000)",
+			"UPDATE wide SET pad = repeat(md5(id::text), 1000) WHERE helios_slot IN (SELECT slot FROM helios.slots WHERE shard = 3)")
+		c.run("CALL helios.set_weight(3, 0, max_mb_per_second => 16)")
 		c.await(runningMoves, "2")
 		c.run("CALL helios.reshard_pause()")
 		time.Sleep(5 * time.Second)
@@ -28,7 +30,7 @@ func TestMovesRunSideBySide(t *testing.T) {
 		c.reconnect(1)
 		c.run("CALL helios.reshard_limit(NULL)", "CALL helios.reshard_resume()")
 		c.await("SELECT state, error, adaptive, max_mb_per_second, mb_per_second > 0, seconds_left"+lastJob, "done||t|0|t|")
-		c.expect("SELECT count(*), count(*) FILTER (WHERE shard = 3) FROM wide JOIN helios.slots ON slot = wide.helios_slot", "500|0")
+		c.expect("SELECT count(*), count(*) FILTER (WHERE shard = 3) FROM wide JOIN helios.slots ON slot = wide.helios_slot", "2000|0")
 		c.expect(faultsOfCheck, "")
 	})
 }
