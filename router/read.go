@@ -409,7 +409,8 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 	}
 	if !l.bound {
 		x.release = func(l *link) {
-			if s.committed != nil {
+			// After an error the link's timestamp is that of an earlier statement. lostWrite records a commit then, if any.
+			if s.committed != nil && l.err == nil {
 				s.t.s.committed(l.observe())
 			} else if s.r.o.Reads != nil {
 				s.t.s.noteSeen(l.observe())
