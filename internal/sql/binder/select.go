@@ -103,7 +103,11 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 		node, locks, targets = withInnerLocks(q, limit, node, locks, targets)
 	}
 	if grouped {
-		if node, targets, err = groupRows(k, node, by, having, targets); err != nil {
+		if having, err = (collator{k}).group(by, having, targets); err != nil {
+			return nil, err
+		}
+		node, by, targets = k.groupedSets(node, by, targets)
+		if node, targets, err = k.aggregate(node, by, having, targets); err != nil {
 			return nil, err
 		}
 	}
@@ -124,16 +128,6 @@ func withInnerLocks(q *sql.Select, limit *ir.Limit, from ir.Node, locks []*ir.Lo
 		lockOnDemand(from)
 	}
 	return from, locks, targets
-}
-
-// groupRows stacks the aggregation of a block on its input.
-func groupRows(k *block, input ir.Node, by grouping, having ir.Expr, targets []target) (ir.Node, []target, error) {
-	having, err := collator{k}.group(by, having, targets)
-	if err != nil {
-		return nil, nil, err
-	}
-	input, by, targets = k.groupedSets(input, by, targets)
-	return k.aggregate(input, by, having, targets)
 }
 
 // where binds a condition over the block's input.
