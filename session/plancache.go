@@ -44,36 +44,42 @@ type planKey struct {
 	version uint64 // of the catalog and its statistics
 }
 
+// placeOfSettings returns knownValues.place. The other fields of k must be set.
+func placeOfSettings(v *values, k *knownValues) string {
+	path, _ := v.get("search_path")
+	zone, _ := v.get("TimeZone")
+	place := path + "\x00" + k.user + "\x00" + k.sessionUser + "\x00" + zone
+	if style, _ := v.get("IntervalStyle"); style != "postgres" {
+		place += "\x00" + style
+	}
+	if style, _ := v.get("DateStyle"); style != "ISO, MDY" {
+		place += "\x00" + style
+	}
+	if io := k.printing; io.ByteaEscape || io.FloatDigits != 0 {
+		place += fmt.Sprint("\x00", io.ByteaEscape, io.FloatDigits)
+	}
+	if k.avoid != (binder.Avoid{}) {
+		place += fmt.Sprint("\x00", k.avoid)
+	}
+	if k.replica {
+		place += "\x00replica"
+	}
+	if k.keyOrder {
+		place += "\x00key order"
+	}
+	if !k.rowSecurity {
+		place += "\x00without row security"
+	}
+	if k.backfill != "" {
+		place += "\x00backfill " + k.backfill
+	}
+	return place
+}
+
 // planPlace is planKey.place of the settings in force.
 func (s *Session) planPlace() string {
 	if s.place == "" {
-		path, _ := s.values.get("search_path")
-		zone, _ := s.values.get("TimeZone")
-		s.place = catalog.Address(s.info.DatabaseOID) + path + "\x00" + s.info.User() + "\x00" + s.info.SessionUser() + "\x00" + zone
-		if style, _ := s.values.get("IntervalStyle"); style != "postgres" {
-			s.place += "\x00" + style
-		}
-		if style, _ := s.values.get("DateStyle"); style != "ISO, MDY" {
-			s.place += "\x00" + style
-		}
-		if io := s.Settings(); io.ByteaEscape || io.FloatDigits != 0 {
-			s.place += fmt.Sprint("\x00", io.ByteaEscape, io.FloatDigits)
-		}
-		if avoid := s.values.often().avoid; avoid != (binder.Avoid{}) {
-			s.place += fmt.Sprint("\x00", avoid)
-		}
-		if s.values.often().replica {
-			s.place += "\x00replica"
-		}
-		if s.values.often().keyOrder {
-			s.place += "\x00key order"
-		}
-		if !s.values.often().rowSecurity {
-			s.place += "\x00without row security"
-		}
-		if table := s.values.often().backfill; table != "" {
-			s.place += "\x00backfill " + table
-		}
+		s.place = catalog.Address(s.info.DatabaseOID) + s.values.often().place
 		if s.standIn.active {
 			s.place += "\x00relayed"
 		}

@@ -31,7 +31,6 @@ type Session struct {
 	info    *Info
 
 	values     *values           // the settings now; Info has them for other goroutines
-	printing   *types.Settings   // made of them, nil until asked for
 	place      string            // planKey.place of them, "" until asked for
 	told       map[string]string // reported settings as the client knows them
 	statements statementSet
@@ -390,7 +389,7 @@ func (s *Session) setValues(v *values) {
 		v = v.clone()
 		v.start = s.values.start
 	}
-	s.values, s.printing, s.place = v, nil, ""
+	s.values, s.place = v, ""
 	s.info.setValues(v)
 }
 
@@ -422,30 +421,7 @@ func (s *Session) report() {
 }
 
 // Settings are the settings that values are read and printed by.
-func (s *Session) Settings() *types.Settings {
-	if s.printing != nil {
-		return s.printing
-	}
-	out := &types.Settings{}
-	if zone, _ := s.values.get("TimeZone"); zone != "UTC" {
-		out.Location, _ = types.LoadLocation(zone) // checked when it was set
-	}
-	if form, _ := s.values.get("bytea_output"); form == "escape" {
-		out.ByteaEscape = true
-	}
-	style, _ := s.values.get("IntervalStyle")
-	out.IntervalStyle = types.ParseIntervalStyle(style)
-	dates, _ := s.values.get("DateStyle")
-	out.DateStyle = types.ParseDateStyle(dates)
-	if digits := s.values.number("extra_float_digits"); digits <= 0 {
-		out.FloatDigits = 15 + int(digits)
-	}
-	if encoding, _ := s.values.get("client_encoding"); pgwire.Converts(encoding) {
-		out.Encoding = encoding
-	}
-	s.printing = out
-	return out
-}
+func (s *Session) Settings() *types.Settings { return s.values.often().printing }
 
 // positioned turns an error's byte offset in a statement into characters of the whole text.
 func positioned(err error, p sql.Parsed, text string) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -109,6 +110,8 @@ type knownValues struct {
 	restrictFunctions bool   // restrictFunctionsSetting
 	backfill          string // BackfillSetting
 	recall            recallSettings
+	printing          *types.Settings // shared by all sessions that have these values
+	place             string          // the part of planKey.place that settings decide
 
 	logStatement                  stmtlog.Level
 	logMinDuration                time.Duration // negative: off
@@ -155,8 +158,32 @@ func (v *values) often() *knownValues {
 	k.tool = strings.HasPrefix(application, toolPrefix)
 	track, _ := v.get("pg_stat_statements.track")
 	k.trackStatements, k.trackUtility = track != "none", v.on("pg_stat_statements.track_utility")
+	k.printing = printingOf(v)
+	k.place = placeOfSettings(v, k)
 	v.known.Store(k)
 	return k
+}
+
+// printingOf returns the settings by which values are read and printed.
+func printingOf(v *values) *types.Settings {
+	out := &types.Settings{}
+	if zone, _ := v.get("TimeZone"); zone != "UTC" {
+		out.Location, _ = types.LoadLocation(zone) // checked when it was set
+	}
+	if form, _ := v.get("bytea_output"); form == "escape" {
+		out.ByteaEscape = true
+	}
+	style, _ := v.get("IntervalStyle")
+	out.IntervalStyle = types.ParseIntervalStyle(style)
+	dates, _ := v.get("DateStyle")
+	out.DateStyle = types.ParseDateStyle(dates)
+	if digits := v.number("extra_float_digits"); digits <= 0 {
+		out.FloatDigits = 15 + int(digits)
+	}
+	if encoding, _ := v.get("client_encoding"); pgwire.Converts(encoding) {
+		out.Encoding = encoding
+	}
+	return out
 }
 
 func newValues() *values {
