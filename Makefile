@@ -275,11 +275,11 @@ bench:
 ratio: build
 	$(GO) run ./bench/ratio $(RATIO)
 
-# Measures the headline figures on an idle machine, and writes their table into the manual.
+# Measures the headline figures on an idle machine, and writes their tables into the manual, or only the TABLE searches, transactions or statements.
 # It needs HELIOS_DATA, and pgvector in the PostgreSQL whose programs are in POSTGRES. CITUS is the URL of a running Citus.
 POSTGRES ?= /usr/lib/postgresql/15/bin
 performance: build
-	$(GO) run ./bench/ratio -headline -postgres $(POSTGRES) -citus '$(CITUS)' -write 'README.md docs/performance.md'
+	$(GO) run ./bench/ratio -headline -postgres $(POSTGRES) -citus '$(CITUS)' -run '^$(TABLE)' -write 'README.md docs/performance.md'
 
 # Makes cmd/helios/cpu.pgo anew, of some of these comparisons.
 PROFILED := (range|aggregate|join)/at=shard|(select|simple-update)/at=router.*clients=8|copy/at=router

@@ -35,7 +35,7 @@ func vectorWorkloads(dir string) []benchmark {
 	})
 	search := func(name string, c *collection, tenants int) benchmark {
 		return benchmark{
-			name: name, unit: "per second", brief: true,
+			name: name, unit: "per second", section: searches,
 			enter: func(ctx context.Context, o options, f *field) ([]*contender, error) {
 				return c.searchers(ctx, o, f, tenants)
 			},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -45,9 +46,10 @@ func (f *field) nameOf(s *server) string {
 
 // of returns the servers that take part in a workload.
 func (f field) of(b benchmark) *field {
-	if b.everyday {
+	if b.section == transactions {
 		f.alone = nil
-	} else {
+	}
+	if !b.everyday {
 		f.citus = nil
 	}
 	return &f
@@ -82,8 +84,8 @@ type benchmark struct {
 	name, unit string
 	lower      bool // a smaller figure is better
 	once       bool // too slow to warm up and repeat
-	brief      bool // the README shows it too
-	everyday   bool // Citus takes part, instead of PostgreSQL without a standby
+	everyday   bool // Citus takes part
+	section    section
 	// enter loads the data and returns the contenders.
 	enter func(context.Context, options, *field) ([]*contender, error)
 }
@@ -94,8 +96,8 @@ type result struct {
 	contenders []*contender
 }
 
-// headline measures every workload, and replaces the tables in the given pages. It fails, after it has
-// written them, if a contender's rounds disagree.
+// headline measures the workloads that -run selects, and replaces in the given pages the table of each section that has
+// run whole. It fails, after it has written them, if a contender's rounds disagree.
 func headline(ctx context.Context, w *world, pages []string) error {
 	f, err := startField(ctx, w)
 	if err != nil {
@@ -113,23 +115,31 @@ func headline(ctx context.Context, w *world, pages []string) error {
 	if err != nil {
 		return err
 	}
-	unsteady := checkSteady(results)
-	for _, page := range pages {
-		tables := searchTable(results) + "\n" + peerTable(results, isEveryday) + "\n" + statementTable(results)
-		if filepath.Base(page) == "README.md" {
-			tables = peerTable(results, isBrief)
-		}
-		if err := replaceTable(page, tables+"\n"+provenance(w.o, f.citusVersion, unsteady != nil)); err != nil {
+	for _, s := range wholeSections(list, w.o.run) {
+		own := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.section != s })
+		if err := s.write(pages, own, provenance(w.o, own, f.citusVersion)); err != nil {
 			return err
 		}
 	}
-	return unsteady
+	return checkSteady(results)
+}
+
+// selectedBy reports whether -run selects the workload. The pattern is matched against "section/name".
+func (b benchmark) selectedBy(run *regexp.Regexp) bool {
+	return run.MatchString(b.section.String() + "/" + b.name)
+}
+
+// wholeSections returns the sections of which -run leaves out no workload.
+func wholeSections(list []benchmark, run *regexp.Regexp) []section {
+	return slices.DeleteFunc([]section{searches, transactions, statements}, func(s section) bool {
+		return slices.ContainsFunc(list, func(b benchmark) bool { return b.section == s && !b.selectedBy(run) })
+	})
 }
 
 // measure runs the workloads that -run selects, and prints the details of each.
 func (f *field) measure(ctx context.Context, o options, list []benchmark) (results []result, err error) {
 	for _, b := range list {
-		if !o.run.MatchString(b.name) {
+		if !b.selectedBy(o.run) {
 			continue
 		}
 		r, err := b.measure(ctx, o, f.of(b))

@@ -79,7 +79,7 @@ func parseOptions() (o options, err error) {
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
 	flag.BoolVar(&o.headline, "headline", false, "measure the headline tables: one and three shards against PostgreSQL with and without a standby")
-	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
+	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose tables to replace, separated by spaces")
 	flag.DurationVar(&o.soak, "soak", 0, "run a mixed load on three shards for so long, at least 30s, and fail if its rate decays")
 	flag.BoolVar(&o.leave, "leave", false, "run TPC-B on -rows accounts while they leave their group, and fail below half its rate")
 	flag.StringVar(&o.citus, "citus", "", "with -headline: connection string of a running Citus' coordinator; the workloads replace their tables there")
@@ -93,8 +93,8 @@ func parseOptions() (o options, err error) {
 	if o.soak != 0 && (o.soak < soakSteps*time.Second || o.headline) {
 		return o, errors.New("-soak needs at least 30s, and excludes -headline")
 	}
-	if o.write != "" && (!o.headline || *run != "") || o.headline && (o.peer != "" || o.save != "") {
-		return o, errors.New("-write needs -headline and all rows; -headline excludes -peer and -save")
+	if o.write != "" && !o.headline || o.headline && (o.peer != "" || o.save != "") {
+		return o, errors.New("-write needs -headline; -headline excludes -peer and -save")
 	}
 	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || o.docs < 1000 || o.vectors < 1000 || flag.NArg() > 0 {
 		return o, errors.New("at least one round of one second over 1,000 rows, and no further arguments")

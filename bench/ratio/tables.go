@@ -90,46 +90,48 @@ func searchTable(results []result) string {
 	for _, r := range results {
 		name := r.name
 		for _, c := range r.contenders {
-			if r.isSearch() {
-				setting := c.setting[strings.IndexByte(c.setting, '.')+1:] // without the prefix of its name
-				table += tableRow(name, c.name, setting, fmt.Sprintf("%.3f", c.recall), significant(c.cpuMillis(), 2), figureCell(c), r.ratioCell(c))
-				name = ""
-			}
+			setting := c.setting[strings.IndexByte(c.setting, '.')+1:] // without the prefix of its name
+			table += tableRow(name, c.name, setting, fmt.Sprintf("%.3f", c.recall), significant(c.cpuMillis(), 2), figureCell(c), r.ratioCell(c))
+			name = ""
 		}
 	}
 	return table
 }
 
-// statementTable has a row for each workload that is neither a search nor an everyday transaction.
+// statementTable has a row for each workload.
 func statementTable(results []result) string {
 	table := tableRow("workload", aloneName, replicatedName, oneShardName, "ratio", threeShardsName, "ratio") + "|---|--:|--:|--:|--:|--:|--:|\n"
 	for _, r := range results {
-		if one, three := r.named(oneShardName), r.named(threeShardsName); !r.isSearch() && !r.everyday {
-			table += tableRow(r.name+", "+r.unit, figureCell(r.named(aloneName)), figureCell(r.baseline()),
-				figureCell(one), r.ratioCell(one), figureCell(three), r.ratioCell(three))
-		}
+		one, three := r.named(oneShardName), r.named(threeShardsName)
+		table += tableRow(r.name+", "+r.unit, figureCell(r.named(aloneName)), figureCell(r.baseline()),
+			figureCell(one), r.ratioCell(one), figureCell(three), r.ratioCell(three))
 	}
 	return table
 }
 
-func isBrief(r result) bool    { return r.brief }
-func isEveryday(r result) bool { return r.everyday }
-
-// peerTable compares one shard with PostgreSQL, and three shards with Citus, in the workloads that it shows.
-func peerTable(results []result, shows func(result) bool) string {
-	table := tableRow("per second", oneShardName, "PostgreSQL", "ratio", "three shards", citusName, "ratio") + "|---|--:|--:|--:|--:|--:|--:|\n"
+// peerTable compares one shard with PostgreSQL, and three shards with Citus if that has taken part.
+func peerTable(results []result) string {
+	heads := []string{"per second", oneShardName, "PostgreSQL", "ratio", "three shards"}
+	if hasCitus(results) {
+		heads = append(heads, citusName, "ratio")
+	}
+	table := tableRow(heads...) + "|---|" + strings.Repeat("--:|", len(heads)-1) + "\n"
 	for _, r := range results {
-		if !shows(r) {
-			continue
-		}
 		one, three, citus := r.named(oneShardName), r.named(threeShardsName), r.named(citusName)
-		table += tableRow(r.name, figureCell(one), figureCell(r.baseline()), r.ratioCell(one), figureCell(three), figureCell(citus), r.peerCell(three, citus))
+		cells := []string{
+			r.name, figureCell(one), figureCell(r.baseline()), r.ratioCell(one), figureCell(three), figureCell(citus), r.peerCell(three, citus),
+		}
+		table += tableRow(cells[:len(heads)]...)
 	}
 	return table
 }
 
-// provenance names the build and the machine of a table, and explains unsteadyMark if the table may have it.
-func provenance(o options, citus string, unsteady bool) string {
+func hasCitus(results []result) bool {
+	return slices.ContainsFunc(results, func(r result) bool { return r.named(citusName) != nil })
+}
+
+// provenance names the build and the machine of a table, and explains unsteadyMark if the table has it.
+func provenance(o options, results []result, citus string) string {
 	version := func(program string, args ...string) string {
 		out, err := exec.Command(program, args...).Output()
 		if err != nil {
@@ -140,33 +142,72 @@ func provenance(o options, citus string, unsteady bool) string {
 	postgres := strings.Fields(version(filepath.Join(o.postgres, "postgres"), "--version"))
 	text := fmt.Sprintf("Commit `%s` and PostgreSQL %s on %d cores; medians of at least %d interleaved rounds.",
 		version("git", "rev-parse", "--short=8", "HEAD"), postgres[min(2, len(postgres)-1)], runtime.NumCPU(), o.rounds)
-	if citus != "" {
+	if hasCitus(results) {
 		text += " Citus is " + citus + "."
 	}
-	if unsteady {
+	if checkSteady(results) != nil {
 		text += fmt.Sprintf("%s marks a figure whose earlier and later rounds differ by more than %.0f %%.", unsteadyMark, 100*(disagreement-1))
 	}
 	return text
 }
 
-// The comments that enclose the table in a page.
+// section is a group of workloads with a table of its own, which can be measured without the others.
+type section uint8
+
 const (
-	tableBegin = "<!-- make performance -->\n"
-	tableEnd   = "<!-- end of make performance -->\n"
+	statements section = iota
+	searches
+	transactions
 )
 
-// replaceTable replaces what stands between the two comments of a page.
-func replaceTable(page, table string) error {
+func (s section) String() string { return [...]string{"statements", "searches", "transactions"}[s] }
+
+// table returns a page's table of the section's results, or "" if the page has none.
+func (s section) table(page string, results []result) string {
+	isReadme := filepath.Base(page) == "README.md"
+	switch {
+	case s == transactions, s == searches && isReadme:
+		return peerTable(results)
+	case isReadme:
+		return ""
+	case s == searches:
+		return searchTable(results)
+	}
+	return statementTable(results)
+}
+
+// write replaces the section's table in each page that has one, and puts a caption below it.
+func (s section) write(pages []string, results []result, caption string) error {
+	for _, page := range pages {
+		table := s.table(page, results)
+		if table == "" {
+			continue
+		}
+		if err := replaceTable(page, s, table+"\n"+caption); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tableBegin returns the comment that precedes the section's table in a page.
+func (s section) tableBegin() string { return "<!-- make performance: " + s.String() + " -->\n" }
+
+// tableEnd is the comment that follows each table.
+const tableEnd = "<!-- end of make performance -->\n"
+
+// replaceTable replaces what stands between the two comments of a section.
+func replaceTable(page string, s section, table string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
-	before, rest, _ := strings.Cut(string(text), tableBegin)
+	before, rest, _ := strings.Cut(string(text), s.tableBegin())
 	_, after, found := strings.Cut(rest, tableEnd)
 	if !found {
-		return fmt.Errorf("%s lacks the comments %q and %q", page, tableBegin, tableEnd)
+		return fmt.Errorf("%s lacks the comments %q and %q", page, s.tableBegin(), tableEnd)
 	}
-	return os.WriteFile(page, []byte(before+tableBegin+table+"\n"+tableEnd+after), 0o644)
+	return os.WriteFile(page, []byte(before+s.tableBegin()+table+"\n"+tableEnd+after), 0o644)
 }
 
 // significant formats x with the given number of significant digits, and separates thousands.

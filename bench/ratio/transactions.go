@@ -27,7 +27,7 @@ func transactionWorkloads() []benchmark {
 		throughput("pgbench TPC-B", bank, writes, clients, transaction(tellerAndBranch)),
 	}
 	for i := range list {
-		list[i].everyday, list[i].brief = true, true
+		list[i].everyday, list[i].section = true, transactions
 	}
 	return list
 }

@@ -29,11 +29,12 @@ func workloads(o options) []benchmark {
 			})),
 		}
 	}
-	brief := func(b benchmark) benchmark { b.brief = true; return b }
+	jobs := throughput("job queue with SKIP LOCKED", queue, writes, 4, queueScript) // Citus refuses it
+	jobs.section = transactions
 	return []benchmark{
 		throughput("point select", accounts, reads, 32, pointSelect),
 		throughput("pgbench simple-update", bank, writes, 8, transaction("")),
-		brief(throughput("job queue with SKIP LOCKED", queue, writes, 4, queueScript)),
+		jobs,
 		throughput("order entry after TPC-C", orderEntry, writes, 8, orderEntryScript),
 		{name: "COPY", unit: "rows per second", enter: onEachServer(dataset{}, writes, repeated(func(ctx context.Context, _ options, s *server) (float64, error) {
 			return copyRows(ctx, s)
