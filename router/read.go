@@ -24,7 +24,7 @@ import (
 // Gathers over one connection are read one after the other.
 func (s *statement) Gather(ctx context.Context, env *exec.Env, g *ir.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
-	if g.Relayed {
+	if g.Relayed || s.q != nil && s.q.ReadOnly {
 		gr.write = !s.q.ReadOnly
 	} else {
 		gr.write, gr.count = writes(g.Fragment)

@@ -58,10 +58,7 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 	if err != nil {
 		return nil, false, err
 	}
-	if s.q.ReadOnly {
-		return exec.Point(s.q, row), true, nil
-	}
-	return exec.Changed(s.q, n), true, nil
+	return exec.Answered(s.q, row, n), true, nil
 }
 
 // insertDirect is the fast path for an INSERT of one row that is all that the statement does on shards.

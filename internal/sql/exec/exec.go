@@ -289,6 +289,19 @@ func Point(q *plan.Query, row types.Row) *Result {
 	return &x.Result
 }
 
+// Answered is the result of a statement that has run elsewhere: it has returned a row, nil for none, and its
+// command tag has the count n.
+func Answered(q *plan.Query, row types.Row, n int64) *Result {
+	if q.Point() != nil {
+		return Point(q, row)
+	}
+	res := Changed(q, n)
+	if row != nil {
+		res.Rows, res.rows = sliceRows([]types.Row{row}), 1
+	}
+	return res
+}
+
 // Changed is the result of a writing statement that has run: n rows were written, none is given.
 func Changed(q *plan.Query, n int64) *Result {
 	x := &struct {

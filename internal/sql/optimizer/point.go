@@ -84,9 +84,49 @@ type PointWrite struct {
 	New [][]ir.Expr
 }
 
-// wholeKey gives the values that a scan's access has for each column of the primary key,
-// nil if it has not, or if the filter asks for more.
+// AtMostOneRow reports whether a plan is known to return no more than one row.
+func AtMostOneRow(n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Scan:
+		return keyValues(n) != nil
+	case *ir.Aggregate:
+		return len(n.Group) == 0 && len(n.Sets) == 0
+	case *ir.Limit:
+		count, isConstant := n.Count.(*ir.Const)
+		isOne := isConstant && !count.Value.IsNull() && count.Value.AsInt() == 1
+		return isOne && n.Ties == nil || AtMostOneRow(n.Input)
+	case *ir.Project:
+		return AtMostOneRow(n.Input)
+	case *ir.Filter:
+		return AtMostOneRow(n.Input)
+	case *ir.Sort:
+		return AtMostOneRow(n.Input)
+	case *ir.Lock:
+		return AtMostOneRow(n.Input)
+	case *ir.Update:
+		return AtMostOneRow(n.Source)
+	case *ir.Delete:
+		return AtMostOneRow(n.Source)
+	}
+	return false
+}
+
+// wholeKey is keyValues for a scan whose filter asks for nothing but the key, and nil for any other.
 func wholeKey(s *ir.Scan) []ir.Expr {
+	key := keyValues(s)
+	if key == nil {
+		return nil
+	}
+	for _, c := range ir.Conjuncts(s.Filter) {
+		if !slices.ContainsFunc(s.Access.Prefix, func(k ir.KeyCond) bool { return ir.KeySource(k) == c }) {
+			return nil
+		}
+	}
+	return key
+}
+
+// keyValues returns the one value that a scan's access has for each column of the primary key, or nil if it has not.
+func keyValues(s *ir.Scan) []ir.Expr {
 	a := s.Access
 	if a == nil || s.Rel.PrimaryKey == nil || a.Index.OID != s.Rel.PrimaryKey.OID || len(a.Prefix) != len(a.Index.Keys) || a.Low != nil || a.High != nil {
 		return nil
@@ -104,11 +144,6 @@ func wholeKey(s *ir.Scan) []ir.Expr {
 			}
 			key = append(key, e)
 		default:
-			return nil
-		}
-	}
-	for _, c := range ir.Conjuncts(s.Filter) {
-		if !slices.ContainsFunc(a.Prefix, func(k ir.KeyCond) bool { return ir.KeySource(k) == c }) {
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -45,13 +46,16 @@ func answersInAWord(q *Query, g *ir.Gather) bool {
 	if q.point != nil {
 		return true
 	}
-	switch n := g.Fragment.(type) {
-	case *ir.Update:
-		return len(n.Returning) == 0
-	case *ir.Delete:
-		return len(n.Returning) == 0
+	switch g.Fragment.(type) {
+	case *ir.Update, *ir.Delete:
+		if len(q.Columns) == 0 {
+			return true
+		}
 	}
-	return false
+	if q.Volatile || q.Nests { // the router must be able to undo or share what functions do
+		return false
+	}
+	return len(g.Searches()) == 0 && optimizer.AtMostOneRow(g.Fragment)
 }
 
 // computed tells whether an expression is more than a constant or a parameter.

@@ -22,13 +22,26 @@ func TestDirect(t *testing.T) {
 		"SELECT n FROM t WHERE id IN (1, 2)":                   false,
 		"SELECT n FROM t WHERE n = $1":                         false,
 		"SELECT k FROM u WHERE tid = $1":                       false, // many rows, perhaps
-		"SELECT n FROM t WHERE id = $1 FOR UPDATE":             false,
-		"UPDATE t SET n = 1 WHERE id = $1 RETURNING n":         false,
+		"SELECT n FROM t WHERE id = $1 FOR UPDATE":             true,
+		"UPDATE t SET n = 1 WHERE id = $1 RETURNING n":         true,
 		"UPDATE t SET id = 5 WHERE id = $1":                    false, // the row moves
 		"SELECT n + random() FROM t WHERE id = $1":             false,
 		"INSERT INTO t (id, n) VALUES ($1, $2)":                false,
 		"UPDATE t SET n = $1 WHERE s = 'x'":                    false,
 		"SELECT t.n, u.k FROM t JOIN u ON tid = id WHERE id=1": false,
+
+		"SELECT n + 1 FROM t WHERE id = $1 AND s IS NULL LIMIT 21":             true,
+		"SELECT k FROM u WHERE tid = $1 ORDER BY k LIMIT 1":                    true,
+		"SELECT count(*) FROM u WHERE tid = $1":                                true,
+		"DELETE FROM t WHERE id = $1 RETURNING s":                              true,
+		"SELECT k FROM u WHERE tid = $1 LIMIT 2":                               false,
+		"SELECT k FROM u WHERE tid = $1 LIMIT $2":                              false,
+		"SELECT k FROM u WHERE tid = $1 LIMIT NULL":                            false,
+		"SELECT k FROM u WHERE tid = $1 ORDER BY k FETCH FIRST ROW WITH TIES":  false,
+		"SELECT count(*) FROM u WHERE tid = $1 GROUP BY k":                     false,
+		"SELECT count(*) FROM u WHERE tid = $1 GROUP BY GROUPING SETS ((),())": false,
+		"SELECT generate_series(1, n) FROM t WHERE id = $1":                    false,
+		"DELETE FROM u WHERE tid = $1 RETURNING k":                             false,
 
 		"UPDATE t SET n = pg_backend_pid() WHERE id = $1":               true, // the router computes the value
 		"DELETE FROM t WHERE id = $1 AND now() > to_timestamp(n)":       true,

@@ -22,7 +22,7 @@ import (
 
 // Applies reports whether a plan may hold its rows. It must update, delete or lock some.
 func Applies(root ir.Node) bool {
-	return hasNode[*ir.Update](root) || hasNode[*ir.Delete](root) || locksAsItGoes(root)
+	return locksAsItGoes(root) || hasNode[*ir.Update](root) || hasNode[*ir.Delete](root)
 }
 
 // RunsRoutinesMeanwhile reports whether a plan may call routines while it locks its rows, so that they see outdated ones or
