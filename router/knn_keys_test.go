@@ -81,7 +81,13 @@ func TestJoinKeysFromIndex(t *testing.T) {
 	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops); ANALYZE; UPDATE asset SET deleted = '2020-01-01' WHERE id IN (3, 33, 93)")
 	c.must(`PREPARE search (int[]) AS SELECT a.id FROM asset a JOIN v USING (id) WHERE owner = ANY ($1) AND deleted IS NULL
 		ORDER BY e <-> '[0,0]' LIMIT 3`)
-	awaitPlan(t, c, "EXECUTE search('{3}')", `(?s)Index Only Scan using asset_owner_idx`)
+	awaitPlan(t, c, "EXECUTE search('{3}')", `(?s)Index Only Scan using asset_owner_idx.*Round Trips: 1\n`)
+	// The estimate is one asset, and each of the 200 has one vector.
+	const correlated = `EXPLAIN ANALYZE SELECT a.id FROM asset a JOIN v USING (id)
+		WHERE owner = 3 AND owner + 1 = 4 AND owner + 2 = 5 ORDER BY e <-> '[0,0]' LIMIT 3`
+	if plan := c.must(correlated); regexp.MustCompile(`Nearest Scan.*loops=\d\d`).MatchString(plan) {
+		t.Errorf("a search runs for each row:\n%s", plan)
+	}
 	if got, want := c.must("EXECUTE search('{3}')"), c.must("VALUES (63), (123), (153)"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

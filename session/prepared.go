@@ -283,6 +283,7 @@ func (s *Session) bindEnv(declared []types.OID) binder.Env {
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
 	}
+	_, env.Routed = s.engine.(Spreader)
 	env.LargestShare = s.host.options.LargestShare
 	if s.standIn.active { // they trust the router's connection
 		env.Functions = nil

@@ -178,7 +178,7 @@ func (r *relayer) settings() string {
 // not the one that the router chose for splitting.
 func (r *relayer) described(c *relay.Call, st *prepared) (*plan.Query, error) {
 	env := r.session.bindEnv(st.entry.query.ParamTypes)
-	env.Spread = false
+	env.Spread, env.Routed = false, false
 	local, err := plan.Bind(st.parsed.Statement, env)
 	if err != nil {
 		return nil, err

@@ -51,8 +51,10 @@ type Env struct {
 	// FirstLiteral, unless 0, is the first of the parameters that stand for untyped literals. As for literals,
 	// each reference gets its type from its own context. Binding fails with 42P08 unless these agree.
 	FirstLiteral int
-	// Spread says that a router asks: rows of several shards have to travel to be joined.
+	// Spread says that a router of several shards asks: rows have to travel to be joined.
 	Spread bool
+	// Routed says that a router asks, even if it has only one shard.
+	Routed bool
 	// LargestShare returns the greatest fraction of a hash-placed table's rows that one shard has. If it is
 	// nil or returns 0, plans assume a half.
 	LargestShare func() float64

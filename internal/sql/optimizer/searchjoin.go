@@ -135,8 +135,19 @@ func (p *joinParameters) removeRight(j *ir.Join, key ir.SortKey) ir.Node {
 	if !hasQuery && !hasVectors(table.Rel) && p.e.searched(out, key, true) == nil { // neither an order nor an index would serve
 		return nil
 	}
+	if !hasQuery && p.e.cat.Statistics(table.Rel.OID) != nil && joinsByKey(j, table) { // each search would have one row
+		return nil
+	}
 	p.source, p.frame = j.Right, append(p.frame, ir.PassThrough(j.Right).Exprs...)
 	return filtered(out, conds)
+}
+
+// joinsByKey reports whether a join equates a unique column of a scan on its left side.
+func joinsByKey(j *ir.Join, scan *ir.Scan) bool {
+	return slices.ContainsFunc(j.Keys, func(k ir.JoinKey) bool {
+		table, column := traceToTable(j.Left, k.Left)
+		return table == scan && isUniqueColumn(scan, column)
+	})
 }
 
 // isRecord reports whether a column is an anonymous record, which cannot be sent to a shard.

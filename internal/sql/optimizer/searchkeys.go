@@ -69,7 +69,7 @@ func (r *rewriter) listJoinKeys(root ir.Node) ir.Node {
 	var rewrite func(ir.Node) ir.Node
 	rewrite = func(n ir.Node) ir.Node {
 		s, ok := n.(*ir.Sort)
-		if !ok || sorts[s] == nil || r.spread && joinsOnShards(s.Input) {
+		if !ok || sorts[s] == nil || r.routed && joinsOnShards(s.Input) {
 			return ir.WithInputs(n, rewrite)
 		}
 		return ir.WithInputs(s, func(in ir.Node) ir.Node { return l.withJoinKeys(rewrite(in), s.Keys[0].Expr) })
