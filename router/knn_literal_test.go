@@ -39,6 +39,11 @@ func TestVectorLiterals(t *testing.T) {
 		"SELECT s.array FROM (SELECT ARRAYQ::vector) s",
 		"SELECT ARRAY[-0.0, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1]::vector AS z",
 		"SELECT vector 'Q'",
+		"SELECT id FROM v WHERE id::text = '5' OR left(s, 2) = '[0' OR j ->> 0 = '' ORDER BY e <-> 'Q', id",
+		"SELECT id FROM v WHERE id = '5' AND 'a' = 'a' ORDER BY e <-> 'Q'",
+		"SELECT id FROM v WHERE left(s, 1) = '[x'::varchar(1) AND now() = 'now' ORDER BY e <-> 'Q', id",
+		"SELECT e <-> 'Q' FROM nothing WHERE gen_random_uuid() = 'none'",
+		"SELECT left(s, 2) = '[0', min(e <-> 'Q') FROM v GROUP BY left(s, 2) = '[0' ORDER BY 1",
 		"SELECT e <-> 'Q'::vector(3) FROM nothing",
 		"SELECT e <-> 'Q', absent FROM v",
 		"SELECT e <-> '[1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, x]' FROM nothing",
@@ -82,16 +87,17 @@ func TestVectorLiteralsStayHidden(t *testing.T) {
 // TestVectorLiteralsSharePlans counts allocations, of which parsing and planning would make several times as many.
 func TestVectorLiteralsSharePlans(t *testing.T) {
 	c := newLiteralWorld(t)
-	const text = "SELECT id, s FROM v WHERE e <=> Q < 2 ORDER BY e <=> Q LIMIT 3"
+	const text = "SELECT id, s FROM v WHERE e <=> Q < 2 AND (id > 0 OR s = NAME) ORDER BY e <=> Q LIMIT 3"
 	seed := 0
 	allocations := func(query string) float64 {
 		return testing.AllocsPerRun(50, func() {
 			seed++
-			c.must(strings.ReplaceAll(query, "Q", fmt.Sprintf("'[%d, %s'", seed, vectorText(0)[5:])))
+			named := strings.ReplaceAll(query, "NAME", fmt.Sprintf("'t%d'", seed))
+			c.must(strings.ReplaceAll(named, "Q", fmt.Sprintf("'[%d, %s'", seed, vectorText(0)[5:])))
 		})
 	}
-	c.must("PREPARE near (vector) AS " + strings.ReplaceAll(text, "Q", "$1"))
-	if literal, parameter := allocations(text), allocations("EXECUTE near (Q)"); literal > 1.5*parameter {
+	c.must("PREPARE near (vector, text) AS " + strings.NewReplacer("Q", "$1", "NAME", "$2").Replace(text))
+	if literal, parameter := allocations(text), allocations("EXECUTE near (Q, NAME)"); literal > 1.5*parameter {
 		t.Errorf("a literal takes %.0f allocations, and a parameter %.0f", literal, parameter)
 	}
 }

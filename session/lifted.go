@@ -12,8 +12,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// liftedVectors are the vectors that a client has written into a query's text. The session runs the query
-// with parameters in their place, so that routers and shards reuse its plan and exchange the vectors in binary.
+// liftedVectors are the vectors that a client has written into a query's text, and the strings that it compares
+// with. The session runs the query with parameters in their place, so that routers and shards reuse its plan and
+// exchange the vectors in binary.
 // The client sees neither those parameters nor the changed text.
 type liftedVectors struct {
 	sent   string // the client's text
@@ -30,9 +31,21 @@ type statementPlanner interface {
 }
 
 // prepareLifted returns the planned and described statement for a text with lifted literals. It returns nil
-// if they are not all vectors, or if anything is wrong with the statement: the caller then prepares the
+// if a vector turns out to be none, or if anything is wrong with the statement: the caller then prepares the
 // client's text, and so reports errors at their true positions. Only a cancellation is returned as an error.
 func prepareLifted(p statementPlanner, sent string, l *sqltext.Lifted, declared []types.OID) (*prepared, error) {
+	st, err := planLifted(p, sent, l, declared)
+	if st != nil || err != nil || !l.HasStrings() {
+		return st, err
+	}
+	return planLifted(p, sent, sqltext.LiftOnlyVectors(sent, len(declared)), declared)
+}
+
+// planLifted is one attempt of prepareLifted.
+func planLifted(p statementPlanner, sent string, l *sqltext.Lifted, declared []types.OID) (*prepared, error) {
+	if namesMoment(l.Text) { // its plan is not kept, and must be made in its transaction
+		return nil, nil
+	}
 	st := &prepared{text: l.Text, declared: declared, sole: true, made: time.Now(), lifted: &liftedVectors{sent: sent, first: l.First}}
 	if entry, ok := p.cached(p.keyOf(st)); ok {
 		st.parsed, st.entry = entry.parsed[0], entry
@@ -46,10 +59,10 @@ func prepareLifted(p statementPlanner, sent string, l *sqltext.Lifted, declared 
 	if types.CodeOf(err) == "57014" {
 		return nil, err
 	}
-	if err != nil || len(q.ParamTypes) != l.First-1+len(l.Vectors) {
+	if err != nil || len(q.ParamTypes) != l.First-1+len(l.Literals) {
 		return nil, nil
 	}
-	for i, literal := range l.Vectors {
+	for i, literal := range l.Literals {
 		v, ok := liftedValue(p.inputContext(), literal, q.ParamTypes[l.First-1+i])
 		if !ok || literal.Array && slices.ContainsFunc(q.Columns, isNamedByCast) {
 			return nil, nil
@@ -65,8 +78,13 @@ func isNamedByCast(c plan.ResultColumn) bool {
 	return c.Table == 0 && (c.Name == "vector" || c.Name == "halfvec")
 }
 
+// liftedValue reads a literal, if its parameter has a type whose values depend on neither the time nor the catalog.
 func liftedValue(input *builtin.Context, literal sqltext.Literal, typ types.OID) (types.Value, bool) {
-	if typ != types.VectorOID && typ != types.HalfvecOID {
+	fits := typ == types.VectorOID || typ == types.HalfvecOID
+	if literal.Compared {
+		fits = typ == types.TextOID || typ == types.VarcharOID || typ == types.UUIDOID
+	}
+	if !fits {
 		return types.Null, false
 	}
 	v, err := input.Input(types.T(typ), literal.Text)

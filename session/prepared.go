@@ -365,6 +365,9 @@ func (s *Session) parse(name, text string, declared []types.OID) error {
 		case len(parsed) == 1:
 			st.parsed = parsed[0]
 		}
+		if s.tx.state == idle && !s.inner() && namesMoment(text) { // 'now' is the start of the transaction
+			s.startBlock(implicit)
+		}
 	}
 	st.sole = true
 	if s.tx.state == failed && !endsTransaction(st.parsed.Statement) && !s.outsideTransactions(st.parsed.Statement) {

@@ -9,37 +9,55 @@ import (
 )
 
 // Lifted is a query whose vector literals have been replaced by parameters, so that one plan serves all
-// vectors. Whether they really are vectors is known only once Text has been bound.
+// vectors. So have the strings that it compares with, such as a tenant's name. The types of the literals are
+// known only once Text has been bound.
 type Lifted struct {
-	Text    string
-	First   int // the number of the first new parameter
-	Vectors []Literal
+	Text     string
+	First    int // the number of the first new parameter
+	Literals []Literal
 }
 
 // Literal is the value of one new parameter. Equal literals share it.
 type Literal struct {
-	Text  string // in the input syntax of type vector
-	Array bool   // it was written as ARRAY[…], whose elements are of type numeric
+	Text     string // in the input syntax of its type
+	Array    bool   // it was written as ARRAY[…], whose elements are of type numeric
+	Compared bool   // it is no vector, but a string that follows the operator =
 }
 
 // liftedDimsMin is the length from which parsing and planning a literal costs more than binding it.
 var liftedDimsMin = threshold.Of("sqltext.liftedDimsMin", 16, 1, 3)
 
-// liftedMax bounds the distinct literals of a query, which are searched linearly.
-const liftedMax = 64
+// These bound the distinct vectors and strings that are lifted from a query, which are searched linearly.
+const liftedMax, comparedMax = 64, 16
 
 // LiftVectors replaces the literals of a SELECT that look like vectors: '[1,2]', and ARRAY[1,2] under a cast
-// to a vector type. The new parameters follow the query's own and the declared ones. It returns nil if there
-// is no such literal, or if one contradicts the length in its cast, which must fail even without rows.
-func LiftVectors(text string, declared int) *Lifted {
+// to a vector type. It also replaces the plain strings that follow the operator =. The new parameters follow the
+// query's own and the declared ones. It returns nil if there is no vector, or if one contradicts the length in
+// its cast, which must fail even without rows.
+func LiftVectors(text string, declared int) *Lifted { return lift(text, declared, comparedMax) }
+
+// LiftOnlyVectors is LiftVectors that leaves the strings in the text.
+func LiftOnlyVectors(text string, declared int) *Lifted { return lift(text, declared, 0) }
+
+// HasStrings reports whether anything but vectors has been lifted.
+func (l *Lifted) HasStrings() bool {
+	return slices.ContainsFunc(l.Literals, func(x Literal) bool { return x.Compared })
+}
+
+// occurrence is the place of a literal in a query, and its index in Lifted.Literals.
+type occurrence struct{ start, end, literal int }
+
+func lift(text string, declared, stringsMax int) *Lifted {
 	if strings.IndexByte(text, '[') < 0 || !isSelect(text) {
 		return nil
 	}
-	type occurrence struct{ start, end, vector int }
 	var found []occurrence
-	l := &Lifted{First: declared + 1}
+	l, compared := &Lifted{First: declared + 1}, 0
 	for i := 0; i < len(text); {
 		literal, end, ok := vectorAt(text, i)
+		if !ok && compared < stringsMax {
+			literal, ok = comparedAt(text, i, end)
+		}
 		if !ok {
 			if text[i] == '$' && i+1 < end && isDigit(text[i+1]) {
 				n, _ := strconv.Atoi(text[i+1 : end])
@@ -48,28 +66,51 @@ func LiftVectors(text string, declared int) *Lifted {
 			i = end
 			continue
 		}
-		at := slices.Index(l.Vectors, literal)
+		at := slices.Index(l.Literals, literal)
 		if at < 0 {
-			at, l.Vectors = len(l.Vectors), append(l.Vectors, literal)
+			at, l.Literals = len(l.Literals), append(l.Literals, literal)
+			if literal.Compared {
+				compared++
+			}
 		}
-		if _, dims := vectorCastAt(text, end); dims > 0 && dims != 1+strings.Count(literal.Text, ",") || at == liftedMax {
+		_, dims := vectorCastAt(text, end)
+		if dims > 0 && dims != 1+strings.Count(literal.Text, ",") || len(l.Literals)-compared > liftedMax {
 			return nil
 		}
 		found, i = append(found, occurrence{i, end, at}), end
 	}
-	if len(found) == 0 {
+	if len(l.Literals) == compared {
 		return nil
 	}
+	l.Text = withParameters(text, found, l.First)
+	return l
+}
+
+// withParameters replaces literals by parameters, whose numbers begin at first.
+func withParameters(text string, found []occurrence, first int) string {
 	var out []byte
 	from := 0
 	for _, o := range found {
-		out = strconv.AppendInt(append(append(out, text[from:o.start]...), '$'), int64(l.First+o.vector), 10)
+		out = strconv.AppendInt(append(append(out, text[from:o.start]...), '$'), int64(first+o.literal), 10)
 		if from = o.end; from < len(text) && (isLetter(text[from]) || isDigit(text[from])) {
 			out = append(out, ' ')
 		}
 	}
-	l.Text = string(append(out, text[from:]...))
-	return l
+	return string(append(out, text[from:]...))
+}
+
+// comparedAt returns the token text[i:end] as a literal, if it is a string without escapes that follows the
+// operator =.
+func comparedAt(text string, i, end int) (Literal, bool) {
+	token := text[i:end]
+	if token[0] != '\'' || strings.IndexByte(token[1:], '\'') != len(token)-2 || len(token) < 2 {
+		return Literal{}, false
+	}
+	left, follows := strings.CutSuffix(strings.TrimRight(text[:i], " "), "=")
+	if !follows || strings.ContainsAny(left[len(left)-1:], "+-*/<>=~!@#%^&|`?:") { // the end of another operator
+		return Literal{}, false
+	}
+	return Literal{Text: token[1 : len(token)-1], Compared: true}, true
 }
 
 // next returns the next token that is not blank, and its end. The token is "" at the end of the text.

@@ -13,6 +13,12 @@ func TestLiftVectors(t *testing.T) {
 		`WITH q AS (VALUES (CAST(array [VEC] AS public.vector(16)))) TABLE q`: `WITH q AS (VALUES (CAST($1 AS public.vector(16)))) TABLE q`,
 		`SELECT ARRAY[VEC]::halfvec, '$5', "$6" -- $7`:                        `SELECT $1::halfvec, '$5', "$6" -- $7`,
 
+		`SELECT '[VEC]' FROM t WHERE a = 'x' AND m->>'k'='' OR b = 'x'OR c`: `SELECT $1 FROM t WHERE a = $2 AND m->>'k'=$3 OR b = $2 OR c`,
+		`SELECT '[VEC]', a <= 'x', a != 'x', f(a => 'x', b := 'x')`:         `SELECT $1, a <= 'x', a != 'x', f(a => 'x', b := 'x')`,
+		"SELECT '[VEC]', a = 'x''y', a = E'x', a = 'x'\n'y', a = 'x":        "SELECT $1, a = 'x''y', a = E'x', a = 'x'\n'y', a = 'x",
+		"SELECT '[VEC]', date -- =\n'2020-01-01', a = '":                    "SELECT $1, date -- =\n'2020-01-01', a = '",
+
+		`SELECT a[1] = 'x'`:              "",
 		`SELECT '[VEC]'::vector(3)`:      "",
 		`SELECT ARRAY[VEC]`:              "",
 		`SELECT ARRAY[VEC]::real[]`:      "",
