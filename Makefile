@@ -282,8 +282,11 @@ performance: build
 	$(GO) run ./bench/ratio -headline -postgres $(POSTGRES) -citus '$(CITUS)' -run '^$(TABLE)' -write 'README.md docs/performance.md'
 
 # Makes cmd/helios/cpu.pgo anew, of some of these comparisons.
-PROFILED := (range|aggregate|join)/at=shard|(select|simple-update)/at=router.*clients=8|copy/at=router
+PROFILED := (range|aggregate|join)/at=shard|copy/at=router
+PROFILED_SEARCHES := Frameworks/(Open_WebUI|Mastra|Immich)
 profile: build
 	dir=$$(mktemp -d) && cp bin/helios $$dir && \
 	HELIOS_CPU_PROFILE=$$dir $(GO) run ./bench/ratio -helios $$dir/helios -run 'item=($(PROFILED))' -rounds 1 -seconds 2 && \
+	HELIOS_CPU_PROFILE=$$dir $(GO) run ./bench/ratio -helios $$dir/helios -headline -run '^transactions/' -rounds 1 -seconds 1 && \
+	HELIOS_CPU_PROFILE=$$dir HELIOS=$$dir/helios $(GO) test ./bench/search -run - -bench '$(PROFILED_SEARCHES)' -benchtime 10x -rows 10000 -dims 256 -shards 1 && \
 	$(GO) tool pprof -proto $$(find $$dir -name '*.prof' -size +0) > cmd/helios/cpu.pgo && rm -r $$dir
