@@ -101,7 +101,7 @@ func (s *Session) copyTarget(x *sql.Copy, cat *catalog.Catalog) (*catalog.Relati
 			return nil, nil, types.Errorf("42703", "column \"%s\" of relation \"%s\" does not exist", name, rel.Name)
 		case slices.Contains(out, c):
 			return nil, nil, types.Errorf("42701", "column \"%s\" specified more than once", name)
-		case c.Generated != 0 && !(s.inner() && cat.FollowsSession(c)):
+		case c.Generated != 0 && !(s.inner() && cat.MayDrift(c)):
 			return nil, nil, types.Errorf("42P10", "column \"%s\" is a generated column", name).
 				WithDetail("Generated columns cannot be used in COPY.")
 		}

@@ -29,6 +29,15 @@ const (
 	// Spellings stores the blanks of a bpchar without a length, the scales of a range's bounds and the order of a cube's corners.
 	Spellings Version = 21
 
+	// SentGenerated has routers send the values of all generated columns that use a user's function or text search configuration.
+	SentGenerated Version = 21
+
+	// ExactOwned has DROP OWNED revoke only what REVOKE would, and REASSIGN OWNED include enums, ranges and domains.
+	ExactOwned Version = 21
+
+	// ExtensionCascades has the drop of a schema cascade to what uses its extensions.
+	ExtensionCascades Version = 21
+
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 

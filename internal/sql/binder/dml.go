@@ -442,8 +442,8 @@ func (k *block) assignQuery(e *sql.Subquery, at, width int) ([]valueFunc, error)
 	return out, nil
 }
 
-// regeneration says which generated columns an update computes again. That shows only where a user's function is not
-// as immutable as it is declared, so other columns are always computed.
+// regeneration says which generated columns an update computes again. That shows only where
+// catalog.Catalog.MayDrift, so other columns are always computed.
 type regeneration byte
 
 const (
@@ -471,16 +471,16 @@ func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation, which regener
 		if c.Generated == 0 || c.Dropped || k.b.env.Backfill && !k.b.env.Checked && !assigns(written, c.Num) {
 			continue
 		}
-		sent := k.b.env.Catalog.FollowsSession(c)
 		if assigns(set, c.Num) { // a router has sent it
 			continue
 		}
-		if which == regenerateAffected && callsQualified(c.DefaultExpr()) && !readsAssigned(c.DefaultExpr(), rel, written) {
+		drifts := k.b.env.Catalog.MayDrift(c)
+		if which == regenerateAffected && (drifts || callsQualified(c.DefaultExpr())) && !readsAssigned(c.DefaultExpr(), rel, written) {
 			if !assigns(written, c.Num) {
 				continue
 			}
-			if sent && !k.b.env.Checked && !k.b.env.Backfill { // a client's DEFAULT changes nothing
-				set = slices.Insert(set, 0, ir.Assign{Attr: i, Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}})
+			if drifts && !k.b.env.Checked && !k.b.env.Backfill { // a client's DEFAULT changes nothing
+				set = slices.Insert(set, 0, ir.Assign{Attr: i, Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}, Sent: true})
 				continue
 			}
 		}
@@ -488,7 +488,7 @@ func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation, which regener
 		if err != nil {
 			return nil, err
 		}
-		set = append(set, ir.Assign{Attr: i, Expr: x, Generated: true, Sent: sent})
+		set = append(set, ir.Assign{Attr: i, Expr: x, Generated: true, Sent: needsWriter(k.b.env.Catalog, c)})
 	}
 	return set, nil
 }

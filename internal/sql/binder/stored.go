@@ -117,7 +117,13 @@ func (m *Meanings) dated(e *sql.Literal, t types.Type) {
 
 // takesSent reports whether a shard stores the value that a router sends for a generated column.
 func (env *Env) takesSent(c *catalog.Column) bool {
-	return env.Checked && env.Catalog.FollowsSession(c)
+	return env.Checked && env.Catalog.MayDrift(c)
+}
+
+// needsWriter reports whether a shard could compute another value for a generated column than the writer's session does.
+func needsWriter(cat *catalog.Catalog, c *catalog.Column) bool {
+	local := func(f *catalog.Function) bool { return !cat.Portable(f, needsSession) }
+	return cat.FollowsSession(c) || slices.ContainsFunc(cat.Generators(c), local)
 }
 
 // isSent reports whether the expression that is bound for a generated column is a router's value, and not DEFAULT.

@@ -494,7 +494,7 @@ type Assign struct {
 	Attr      int
 	Expr      Expr
 	Generated bool
-	Sent      bool // it is generated from the session, so a router must send the value
+	Sent      bool // the column is generated, but a shard could compute another value, so a router must send it
 }
 
 // OnConflict is what an insert does with a row whose key exists. Arbiters nil means any

@@ -85,6 +85,46 @@ SET app.writer = 'f';
 CREATE OR REPLACE FUNCTION edition(n int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN 'third' || n; END $$;
 UPDATE moved SET k = id + 1 WHERE k = 1 RETURNING *;
 TABLE moved;
+-- DEFAULT, a change of shard and a rewrite keep the value, also of a function that was replaced or hides what it reads.
+CREATE FUNCTION hidden(n int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE s text; BEGIN EXECUTE 'SELECT current_' || 'setting(''app.writer'')' INTO s; RETURN s || n; END $$;
+CREATE FUNCTION located(n int) RETURNS text LANGUAGE sql IMMUTABLE AS $$ SELECT cardinality(current_schemas(false)) || ':' || n $$;
+CREATE TABLE stays (id int PRIMARY KEY, n int, note text, mark text GENERATED ALWAYS AS (edition(n)) STORED,
+  secret text GENERATED ALWAYS AS (hidden(n)) STORED, place text GENERATED ALWAYS AS (located(n)) STORED);
+CREATE TABLE pure (id int PRIMARY KEY, n int, mark text NOT NULL GENERATED ALWAYS AS (edition(n)) STORED UNIQUE);
+INSERT INTO stays SELECT i, i FROM generate_series(1, 60) i;
+INSERT INTO pure SELECT i, i FROM generate_series(1, 60) i;
+SET app.writer = 'g';
+CREATE OR REPLACE FUNCTION edition(n int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN 'fourth' || n; END $$;
+UPDATE stays SET mark = DEFAULT, secret = DEFAULT, place = DEFAULT WHERE id = 1 RETURNING *;
+UPDATE stays SET id = -id WHERE id BETWEEN 2 AND 5 RETURNING *;
+UPDATE stays SET n = 0 WHERE id = 6 RETURNING *;
+UPDATE stays SET id = -id, n = 0 WHERE id = 7 RETURNING *;
+INSERT INTO stays VALUES (8, 0), (0, 0) ON CONFLICT (id) DO UPDATE SET note = 'upsert' RETURNING *;
+UPDATE stays SET mark = DEFAULT WHERE id > 8;
+UPDATE stays SET id = id + 100 WHERE id > 8;
+SELECT * FROM stays WHERE id < 110;
+UPDATE pure SET mark = DEFAULT WHERE id = 1 RETURNING *;
+UPDATE pure SET id = -id WHERE id BETWEEN 2 AND 5 RETURNING *;
+UPDATE pure SET n = 0 WHERE id = 6 RETURNING *;
+SELECT * FROM pure WHERE mark IN ('third1', 'third2', 'third3', 'third4', 'third5', 'fourth0');
+ALTER TABLE pure ALTER id TYPE text, ADD later text NOT NULL GENERATED ALWAYS AS (edition(n)) STORED;
+ALTER TABLE pure ADD last text NOT NULL GENERATED ALWAYS AS (edition(n)) STORED, DROP CONSTRAINT pure_pkey, ADD PRIMARY KEY (n);
+SELECT left(mark, 5), left(later, 5), left(last, 5), count(*) FROM pure GROUP BY 1, 2, 3;
+SELECT left(mark, 5), left(secret, 1), count(*) FROM stays GROUP BY 1, 2;
+-- So they do after a change of a text search configuration.
+CREATE TEXT SEARCH CONFIGURATION altered (COPY = english);
+CREATE TABLE worded (id int PRIMARY KEY, body text, note text, config regconfig DEFAULT 'altered',
+  named tsvector GENERATED ALWAYS AS (to_tsvector('altered', body)) STORED, chosen tsvector GENERATED ALWAYS AS (to_tsvector(config, body)) STORED);
+CREATE INDEX ON worded USING gin (named);
+INSERT INTO worded SELECT i, 'running cats' FROM generate_series(1, 7) i;
+ALTER TEXT SEARCH CONFIGURATION altered ALTER MAPPING FOR asciiword WITH simple;
+UPDATE worded SET note = 'kept' WHERE id = 1 RETURNING named, chosen;
+UPDATE worded SET named = DEFAULT WHERE id = 2 RETURNING named, chosen;
+UPDATE worded SET body = body WHERE id = 3 RETURNING named, chosen;
+UPDATE worded SET id = -id WHERE id > 3 RETURNING named, chosen;
+SELECT id, named, chosen FROM worded;
+SELECT id FROM worded WHERE named @@ 'cat';
 -- A restore would compute other values, so these tables stay out of the test of dumps.
-DROP TABLE entry, retyped, spread, timed, issued, moved;
+DROP TABLE entry, retyped, spread, timed, issued, moved, stays, pure, worded;
 RESET app.writer;
