@@ -267,6 +267,11 @@ func objectsOf(cat *catalog.Catalog, role, database types.OID) (n int) {
 		if !r.Virtual && !r.Hidden && r.Kind != catalog.KindIndex && mentions(cat.Access(r)) {
 			n++
 		}
+		for _, c := range r.Visible() {
+			if !r.Hidden && r.Owner != role && mentions(catalog.Access{ACL: c.ACL}) {
+				n++
+			}
+		}
 		n += len(policiesNaming(r, role))
 	}
 	for _, f := range cat.Functions() {

@@ -26,7 +26,7 @@
 //     yield.go.
 //   - Types and routines: enum.go, rangetype.go, composite.go, domain.go, routine*.go, aggregate.go,
 //     collation*.go, textsearch.go, extension.go.
-//   - Roles and databases: role.go, member.go, grant.go, defaults.go, owned.go, database.go.
+//   - Roles and databases: role.go, member.go, grant.go, defaults.go, owned.go, revoke.go, database.go.
 //   - Copies and followers: import.go, branch.go, region.go, publication*.go, subscription.go, replay.go.
 //
 // # Invariants

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -40,6 +41,9 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	}
 	for _, s := range a.cat().Schemas() {
 		add(s.Access(), "schema "+s.Name)
+	}
+	for _, o := range typesOf(a.cat(), func(owner types.OID) bool { return owner == oid }) {
+		out = append(out, "owner of "+depend.Describe(a.cat(), a.env.SearchPath, o))
 	}
 	for _, r := range a.cat().Roles() {
 		for _, each := range r.Defaults {
@@ -128,14 +132,14 @@ func (a *applier) ownedRoles(names []string, verb string) ([]*catalog.Role, erro
 	return out, nil
 }
 
-// dropOwned is DROP OWNED BY: the objects of some roles go, and all that was granted to them.
+// dropOwned is DROP OWNED BY: the objects of some roles go, and the privileges that the user can revoke from them.
 func (a *applier) dropOwned(s *sql.DropOwned) error {
 	roles, err := a.ownedRoles(s.Roles, "drop")
 	if err != nil {
 		return err
 	}
 	for _, r := range roles {
-		if err := cmp.Or(a.forgetGrants(r.OID), policies{a}.forgetRole(r.OID)); err != nil {
+		if err := cmp.Or(revoker{a, r}.revokeAll(), policies{a}.forgetRole(r.OID)); err != nil {
 			return err
 		}
 		defaults{a.edit}.disown(r.OID)
@@ -175,15 +179,38 @@ func objectsOwned(cat *catalog.Catalog, owned func(types.OID) bool) (found []dep
 			add(depend.Schema, s.OID, s.Owner)
 		}
 	}
+	return append(found, typesOf(cat, owned)...)
+}
+
+// typesOf returns the enumerated types, range types and domains whose owner is one of some, except those of extensions.
+func typesOf(cat *catalog.Catalog, owned func(types.OID) bool) (found []depend.Object) {
 	for _, e := range cat.Enums() {
-		add(depend.Enum, e.OID, e.Owner)
+		if owned(e.Owner) {
+			found = append(found, depend.Of(depend.Enum, e.OID))
+		}
 	}
 	for _, d := range cat.Domains() {
-		if d.Extension == "" {
-			add(depend.Domain, d.OID, d.Owner)
+		if owned(d.Owner) && d.Extension == "" {
+			found = append(found, depend.Of(depend.Domain, d.OID))
 		}
 	}
 	return found
+}
+
+// giveTypes gives to a role the enumerated types, range types and domains whose owner is one of some.
+func giveTypes(edit *catalog.Edit, owned func(types.OID) bool, to types.OID) {
+	for _, e := range edit.Catalog().Enums() {
+		if next := *e; owned(e.Owner) {
+			next.Owner = to
+			edit.PutEnum(&next)
+		}
+	}
+	for _, d := range edit.Catalog().Domains() {
+		if next := *d; owned(d.Owner) {
+			next.Owner = to
+			edit.PutDomain(&next)
+		}
+	}
 }
 
 // relationsOf lists the relations whose owner is one of some; sequences of tables come with them.
@@ -198,7 +225,7 @@ func relationsOf(cat *catalog.Catalog, owned func(types.OID) bool) []*catalog.Re
 	return out
 }
 
-// forgetGrants takes a role out of all access lists of objects that it does not own.
+// forgetGrants takes a role out of all access lists of objects that it does not own, as below protocol.ExactOwned.
 func (a *applier) forgetGrants(role types.OID) error {
 	for _, d := range a.cat().Databases() {
 		if next := *d; next.Owner != role && len(next.ACL) > 0 {
@@ -262,6 +289,9 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	}
 	searchDefiner{a}.reassign(owned, to.OID)
 	collationDefiner{a}.reassign(owned, to.OID)
+	if a.env.Reached(protocol.ExactOwned) {
+		giveTypes(a.edit, owned, to.OID)
+	}
 	for _, name := range publicationsOf(a.cat().Database(), owned) {
 		if err := a.givePublication(name, to.Name); err != nil {
 			return err
