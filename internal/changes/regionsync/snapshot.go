@@ -182,10 +182,14 @@ func (t *txn) beginCopy(ctx context.Context, h *snapshotHeader) error {
 		return err
 	}
 	statements := "DELETE FROM helios.conflicts"
+	var schemas []string
 	for _, s := range t.db.Catalog().Schemas() {
 		if !s.System {
-			statements += "; DROP SCHEMA " + sql.QuoteIdent(s.Name) + " CASCADE"
+			schemas = append(schemas, sql.QuoteIdent(s.Name))
 		}
+	}
+	if len(schemas) > 0 { // together, because one may hold an extension that another uses
+		statements += "; DROP SCHEMA " + strings.Join(schemas, ", ") + " CASCADE"
 	}
 	err := t.db.Exec(ctx, statements)
 	for i := 0; i < len(h.Roles) && err == nil; i++ {

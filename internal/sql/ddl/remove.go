@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -15,11 +16,15 @@ import (
 func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 	g := depend.New(a.bind())
 	closure := g.Closure(targets)
+	users := g.ExtensionUsers(targets, closure)
 	if err := g.Err(); err != nil {
 		return err
 	}
 	if len(closure.Cascades) > 0 && !cascade {
 		return dependencyError(a.cat(), a.env.SearchPath, targets, closure)
+	}
+	if err := checkExtensionUsers(a.cat(), a.env, users); err != nil {
+		return err
 	}
 	for _, e := range closure.Cascades {
 		what := depend.Describe(a.cat(), a.env.SearchPath, e.From)
@@ -39,6 +44,24 @@ func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 		}
 		return nil
 	})
+}
+
+// checkExtensionUsers refuses the drop of a schema that would take along, through one of its extensions, an object that
+// may have existed without the extension. CREATE EXTENSION is optional, so PostgreSQL has no such objects to lose.
+func checkExtensionUsers(cat *catalog.Catalog, env Env, users []depend.Edge) error {
+	const hint = "Keep it by ALTER EXTENSION ... SET SCHEMA, or drop it by DROP EXTENSION ... CASCADE."
+	for _, e := range users {
+		why := "It may be older than the extension."
+		if !e.From.MayPrecede(e.To) {
+			if env.Reached(protocol.ExtensionCascades) {
+				continue
+			}
+			why = "The cluster's upgrade is not complete."
+		}
+		user, extension := depend.Describe(cat, env.SearchPath, e.From), depend.Describe(cat, env.SearchPath, e.To)
+		return types.Errorf("0A000", "cannot drop the schema of %s, which %s uses", extension, user).WithDetail("%s", why).WithHint(hint)
+	}
+	return nil
 }
 
 func dependencyError(cat *catalog.Catalog, path []string, targets []depend.Object, closure *depend.Closure) error {

@@ -226,6 +226,28 @@ func (c *Closure) Cause(o Object) Edge { return c.causes[o] }
 
 // Closure returns what cannot stay without some objects.
 func (g *Graph) Closure(targets []Object) *Closure {
+	return g.closure(targets, func(Edge) bool { return true })
+}
+
+// ExtensionUsers returns the edges by which a closure leads from the extensions of its schemas to objects that
+// would otherwise stay.
+func (g *Graph) ExtensionUsers(targets []Object, c *Closure) (users []Edge) {
+	inSchema := func(o Object) bool { return o.Kind == Extension && c.Cause(o).To.Kind == Schema }
+	if !slices.ContainsFunc(c.Objects, inSchema) {
+		return nil
+	}
+	uses := func(e Edge) bool { return e.Mode == Normal && inSchema(e.To) }
+	for _, o := range c.Objects {
+		if inSchema(o) {
+			users = append(users, g.Dependents(o)...)
+		}
+	}
+	without := g.closure(targets, func(e Edge) bool { return !uses(e) })
+	return slices.DeleteFunc(users, func(e Edge) bool { return without.Has(e.From) || without.Has(e.From.Definition()) })
+}
+
+// closure is Closure over some of the edges.
+func (g *Graph) closure(targets []Object, follows func(Edge) bool) *Closure {
 	c := &Closure{causes: map[Object]Edge{}}
 	for _, o := range targets {
 		c.causes[o] = Edge{}
@@ -238,10 +260,8 @@ func (g *Graph) Closure(targets []Object) *Closure {
 			return
 		}
 		visited[o], reached = true, append(reached, o)
-		// An extension's members are compiled in, so what uses them outlives the extension's schema.
-		keepsUsers := o.Kind == Extension && c.causes[o].To.Kind == Schema
 		for _, e := range g.Dependents(o) {
-			if keepsUsers && e.Mode == Normal {
+			if !follows(e) {
 				continue
 			}
 			if r, ok := g.cat.ByOID(e.From.OID); ok && e.From.Kind == Column && r.View != "" && e.Mode == Normal {

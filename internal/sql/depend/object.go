@@ -74,6 +74,10 @@ func (o Object) Definition() Object {
 	return o
 }
 
+// MayPrecede reports whether an object may be older than a definition. Columns and defaults have no OID, so they count
+// as old as their relation.
+func (o Object) MayPrecede(definition Object) bool { return compareObjects(o, definition) < 0 }
+
 // compareObjects orders objects roughly by age.
 func compareObjects(a, b Object) int {
 	return cmp.Or(cmp.Compare(cmp.Or(a.Part, a.OID), cmp.Or(b.Part, b.OID)), cmp.Compare(a.Column, b.Column), cmp.Compare(a.Kind, b.Kind))
