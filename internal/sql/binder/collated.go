@@ -249,7 +249,7 @@ func (c collator) sortedPair(l, r ir.Expr) (_ []ir.Expr, err error) {
 		return nil, nil
 	}
 	for i := 0; i < len(pair) && err == nil; i++ {
-		pair[i], err = c.callNamed(builtin.OrderKey, pair[i], o)
+		pair[i], err = c.keyCall(builtin.OrderKey, pair[i], o)
 	}
 	return pair, err
 }

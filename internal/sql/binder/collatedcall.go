@@ -37,7 +37,8 @@ func textUseOf(fn *builtin.Func) (_ textUse, operator string) {
 		return editsElements, ""
 	case "width_bucket":
 		return findsBucket, ""
-	case "bttextcmp", "bpcharcmp", "btnamecmp", "btnametextcmp", "bttextnamecmp", "citext_cmp", "btarraycmp", "btrecordcmp", "jsonb_cmp":
+	case "bttextcmp", "bpcharcmp", "btnamecmp", "btnametextcmp", "bttextnamecmp", "citext_cmp", "btarraycmp", "btrecordcmp", "jsonb_cmp",
+		"tsquery_cmp":
 		return comparesThreeWays, "<"
 	case "text_larger", "bpchar_larger", "citext_larger", "array_larger":
 		return picksLarger, ""

@@ -95,6 +95,8 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 	if k.b.env.Checked { // a router quotes the index
 		defer k.b.ofCatalog()()
 	}
+	k.b.collations.inferring = true
+	defer func() { k.b.collations.inferring = false }()
 	wanted, err := in.keysOf(o.Columns)
 	if err != nil {
 		return nil, err

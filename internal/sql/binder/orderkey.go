@@ -14,11 +14,30 @@ import (
 
 // SortsByKey reports whether a type, whatever the collations, has values whose stored form sorts otherwise than in PostgreSQL.
 func SortsByKey(t types.Type) bool {
+	return holdsType(t, types.HstoreOID, types.CubeOID, types.TSQueryOID)
+}
+
+// holdsType reports whether a type is one of some scalar ones, or has one as an element or a field.
+func holdsType(t types.Type, scalars ...types.OID) bool {
 	oid := cmp.Or(types.ElemOf(t.OID), t.OID)
 	if c := types.CompositeOf(oid); c != nil {
-		return slices.ContainsFunc(c.Types, SortsByKey)
+		return slices.ContainsFunc(c.Types, func(field types.Type) bool { return holdsType(field, scalars...) })
 	}
-	return oid == types.HstoreOID || oid == types.CubeOID
+	return slices.Contains(scalars, oid)
+}
+
+// keyCall calls a function that makes the keys of a value. The cubes of a client's statement are watched, because their keys
+// can contradict their operators. Those of an index or another stored expression belong to no statement.
+func (c collator) keyCall(name string, x ir.Expr, rest ...ir.Expr) (ir.Expr, error) {
+	ofStatement := c.b.env.Role != 0 && !c.b.overRow && !c.b.collations.inferring && (!c.b.env.Kept || c.b.viewed > 0)
+	if t := x.Type(); ofStatement && (holdsType(t, types.CubeOID) || holdsCubeField(c.origin(x))) {
+		x = &ir.Call{Fn: builtin.WatchedCubes(t.OID), Args: []ir.Expr{x}, Typ: t}
+	}
+	return c.callNamed(name, append([]ir.Expr{x}, rest...)...)
+}
+
+func holdsCubeField(fields []ir.Col) bool {
+	return slices.ContainsFunc(fields, func(f ir.Col) bool { return holdsType(f.Type, types.CubeOID) || holdsCubeField(f.Fields) })
 }
 
 // heed has the binder look for keys from now on, if a type sorts by one.
@@ -63,7 +82,7 @@ func (c collator) orderingOf(col ir.Col) (o builtin.Ordering, needed bool) {
 // orderKey returns what stands for a value that is not text in an ordering.
 func (c collator) orderKey(x ir.Expr) (ir.Expr, error) {
 	if o := c.ordering(x); o != nil {
-		return c.callNamed(builtin.OrderKey, x, o)
+		return c.keyCall(builtin.OrderKey, x, o)
 	}
 	return x, nil
 }
@@ -90,8 +109,8 @@ func (c collator) orderKeys(op string, l, r ir.Expr, quantified bool) (keys []ir
 		sign, err := c.callNamed("cube_cmp", l, r)
 		return []ir.Expr{sign, &ir.Const{Value: types.Int(0), Typ: types.T(types.Int4OID)}}, err
 	}
-	if l, err = c.callNamed(first, l, o); err == nil {
-		r, err = c.callNamed(second, r, o)
+	if l, err = c.keyCall(first, l, o); err == nil {
+		r, err = c.keyCall(second, r, o)
 	}
 	return []ir.Expr{l, r}, err
 }
@@ -122,7 +141,8 @@ func (c collator) held(args []ir.Expr, least bool) (restore func(key ir.Expr, t 
 		if !least {
 			rank = -rank
 		}
-		if args[i], err = c.callNamed(builtin.OrderHolder, args[i], o, &ir.Const{Value: types.Int(rank), Typ: types.T(types.Int4OID)}); err != nil {
+		tie := &ir.Const{Value: types.Int(rank), Typ: types.T(types.Int4OID)}
+		if args[i], err = c.keyCall(builtin.OrderHolder, args[i], o, tie); err != nil {
 			return nil, err
 		}
 	}

@@ -39,7 +39,8 @@ type Context struct {
 	// Beyond the limit it takes nothing and returns 53200. Nil means no limit.
 	Reserve func(bytes int64) error
 
-	io *types.Settings
+	io    *types.Settings
+	cubes *cubeWatch
 }
 
 // IO gives the settings that reading and printing values need.

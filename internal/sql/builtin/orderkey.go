@@ -10,11 +10,12 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/unicode15"
 	"github.com/heliosdb/helios/internal/sql/collation"
+	"github.com/heliosdb/helios/internal/sql/trigram"
 	"github.com/heliosdb/helios/types"
 )
 
 // The binder compares a value by a key if its stored form does not sort as in PostgreSQL: a jsonb with strings that are
-// ordered by language, an hstore, a cube, and arrays and rows of them. The second argument is an Ordering.
+// ordered by language, an hstore, a cube, a tsquery, and arrays and rows of them. The second argument is an Ordering.
 const (
 	OrderKey  = "helios_order_key"  // returns bytea
 	OrderKeys = "helios_order_keys" // returns the keys of an array's elements
@@ -153,6 +154,8 @@ func (k *orderKeyer) standIn(oid types.OID, v types.Value, o Ordering) (_ types.
 		return hstoreOrder(v), nil
 	case oid == types.CubeOID:
 		return cubeOrder(v), nil
+	case oid == types.TSQueryOID:
+		return tsqueryOrder(v), nil
 	case o.Spec == "":
 	case v.Kind() == types.KindJSONB:
 		document, err := types.ParseJSON(v.AsText())
@@ -194,6 +197,32 @@ func hstoreOrder(v types.Value) types.Value {
 	return types.Record(fields)
 }
 
+// tsqueryOrder stands for a tsquery: its sizes, and its nodes with the right operand first. Operators come before lexemes,
+// and their numbers, distances and checksums descend. The stored form parts queries that differ only in weights or prefixes.
+func tsqueryOrder(v types.Value) types.Value {
+	var nodes []types.Value
+	var count, length int64
+	var add func(q *types.TSQuery)
+	add = func(q *types.TSQuery) {
+		if q == nil {
+			return
+		}
+		count++
+		nodes = append(nodes, types.Int(-int64(q.Op)))
+		add(q.Right)
+		add(q.Left)
+		switch q.Op {
+		case types.TSLexeme:
+			length += int64(len(q.Word)) + 1
+			nodes = append(nodes, types.Int(-int64(int32(trigram.Checksum(q.Word)))), types.Text(q.Word))
+		case types.TSPhrase:
+			nodes = append(nodes, types.Int(-int64(q.Distance)))
+		}
+	}
+	add(v.AsTSQuery())
+	return types.Record([]types.Value{types.Int(count), types.Int(length), types.Record(nodes), v})
+}
+
 // cubeOrder stands for a cube: its lower bounds and its upper ones, both followed by zeros, and then its dimensions.
 func cubeOrder(v types.Value) types.Value {
 	low, high := v.AsCube()
@@ -211,14 +240,12 @@ func cubeOrder(v types.Value) types.Value {
 	return types.Record(append(fields, types.Int(int64(len(low)))))
 }
 
-// compareCubes is cube_cmp, which begins with the dimensions that both cubes have. Where it is an order, it differs
-// from cubeOrder only for cubes that have other dimensions and are not both points.
+// compareCubes is cube_cmp, which begins with the dimensions that both cubes have. cube.isMisorderedWith tells
+// where it differs from cubeOrder.
 func compareCubes(a, b types.Value) int {
 	x, y := cubeOf(a, 0), cubeOf(b, 0)
 	n, dimensions := min(len(x.low), len(y.low)), cmp.Compare(len(x.low), len(y.low))
 	x, y = cubeOf(a, len(y.low)), cubeOf(b, len(x.low))
-	compare := func(p, q []float64) int {
-		return slices.CompareFunc(p, q, func(p, q float64) int { return types.Compare(types.Float(p), types.Float(q)) })
-	}
+	compare := compareBounds
 	return cmp.Or(compare(x.low[:n], y.low[:n]), compare(x.high[:n], y.high[:n]), compare(x.low[n:], y.low[n:]), compare(x.high[n:], y.high[n:]), dimensions)
 }

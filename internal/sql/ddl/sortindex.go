@@ -220,7 +220,8 @@ func (s sortIndexer) checkBytewise() error {
 		case order.Nondeterministic:
 			return errNondeterministic("a primary, foreign, shard or partition key")
 		case ranged && i >= len(columns) && s.partitionsByStoredForm(k):
-			return notYet("partitioning by ranges of hstore or cube", "Partition by a text or a number that is taken from the value.")
+			return notYet("partitioning by ranges of hstore, cube or tsquery",
+				"Partition by a text or a number that is taken from the value.")
 		case ranged && !order.Bytewise():
 			return notYet("dividing a table by ranges of text that is ordered by language", "Declare the key with COLLATE \"C\".")
 		}

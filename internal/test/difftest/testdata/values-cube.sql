@@ -12,3 +12,34 @@ SELECT greatest(c, '(1,0)'), cube_cmp(c, '(1),(5)'), cube_lt(c, '(1)') FROM soli
 SELECT id, c < ANY (SELECT c FROM solid WHERE id IN (2, 3)), c > ALL (ARRAY['(1)'::cube]), (c, id) < ('(1)'::cube, 3), c BETWEEN '(1,-1)' AND '(1)' FROM solid;
 --@ binary
 SELECT c FROM solid WHERE id = 1;
+-- Where only the upper bounds of their common dimensions tell two cubes apart, no key may give the order of <.
+CREATE TABLE mixed (id int PRIMARY KEY, c cube, d cube);
+CREATE INDEX ON mixed (greatest(c, d));
+INSERT INTO mixed VALUES (1, '(1),(5)', '(0)'), (2, '(1,1),(2,1)', '(0)'), (3, '(1,1),(7,1)', '(0)'), (4, '(1,0,-1),(9,0,0)', '(0)'), (5, '(1,0),(3,4)', '(0)');
+CREATE UNIQUE INDEX ON mixed (id, least(c, d));
+INSERT INTO mixed VALUES (1, '(2)', '(0)') ON CONFLICT (id, least(c, d)) DO NOTHING;
+SELECT id FROM mixed WHERE id IN (1, 3, 5) ORDER BY c;
+SELECT id FROM mixed WHERE id IN (2, 3, 5) ORDER BY c DESC LIMIT 2;
+SELECT count(DISTINCT c), count(*) FILTER (WHERE c < '(1),(5)') FROM mixed;
+SELECT id FROM mixed ORDER BY cube_enlarge(c, 0, 3) ~> 2, id;
+--@ differs: no key orders these cubes
+SELECT id FROM mixed WHERE id IN (1, 2) ORDER BY c;
+--@ differs: no key orders these cubes
+SELECT id FROM mixed WHERE id IN (1, 4) ORDER BY c LIMIT 1;
+--@ differs: no key orders these cubes
+SELECT array_agg(id ORDER BY c) FROM mixed WHERE id IN (1, 2);
+--@ differs: no key orders these cubes
+SELECT id, rank() OVER (ORDER BY c) FROM mixed WHERE id IN (1, 2);
+--@ differs: no key orders these cubes
+SELECT greatest(c, '(1),(5)') FROM mixed WHERE id = 2;
+--@ differs: no key orders these cubes
+SELECT id FROM mixed WHERE id = 2 AND ARRAY[c] < ARRAY['(1),(5)'::cube];
+--@ differs: no key orders these cubes
+SELECT c < ALL (SELECT c FROM mixed WHERE id = 1) FROM mixed WHERE id = 2;
+--@ differs: no key orders these cubes
+SELECT id FROM mixed WHERE id IN (1, 2) ORDER BY ROW(c, id);
+--@ differs: no key orders these cubes
+SELECT c FROM (VALUES ('(1),(5)'::cube), ('(1,1),(2,1)')) v (c) ORDER BY c;
+-- Any number of points, or of cubes with the same dimensions, can be ordered.
+SELECT cube((ARRAY[i % 7, -i])[:1 + i % 2]) FROM generate_series(1, 20000) i ORDER BY 1 LIMIT 2;
+SELECT cube(i % 7, i + 7) FROM generate_series(1, 20000) i ORDER BY 1 LIMIT 2;
