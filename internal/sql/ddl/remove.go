@@ -52,7 +52,9 @@ func checkExtensionUsers(cat *catalog.Catalog, env Env, users []depend.Edge) err
 	const hint = "Keep it by ALTER EXTENSION ... SET SCHEMA, or drop it by DROP EXTENSION ... CASCADE."
 	for _, e := range users {
 		why := "It may be older than the extension."
-		if !e.From.MayPrecede(e.To) {
+		r, ok := cat.ByOID(e.From.OID)
+		temporary := ok && r.Temp // its OID does not tell its age
+		if !temporary && !e.From.MayPrecede(e.To) {
 			if env.Reached(protocol.ExtensionCascades) {
 				continue
 			}

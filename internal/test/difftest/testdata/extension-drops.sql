@@ -32,6 +32,14 @@ BEGIN;
 --@ differs: the column of a table that is older than the extension may have existed without it
 DROP SCHEMA ext CASCADE;
 ROLLBACK;
+ALTER TABLE t DROP e;
+CREATE TEMP TABLE scratch (e ext.vector(2));
+BEGIN;
+--@ differs: the age of a temporary table is not known
+DROP SCHEMA ext CASCADE;
+ROLLBACK;
+DROP TABLE scratch;
+ALTER TABLE t ADD e ext.vector(2);
 DROP EXTENSION vector CASCADE;
 DROP SCHEMA ext CASCADE;
 TABLE t;
