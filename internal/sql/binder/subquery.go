@@ -303,7 +303,8 @@ func (k *block) aggCall(f *sql.FuncCall) (ir.AggCall, error) {
 		if err := orderDirection(item, &key); err != nil {
 			return a, err
 		}
-		if f.Distinct && !isSortKey(key.Expr) && !(k.b.env.Checked && types.IsRow(key.Expr.Type().OID)) { // a router has checked what the key is of
+		sent := k.b.env.Checked && (types.IsRow(key.Expr.Type().OID) || isCallOf(key.Expr, builtin.OrderKey))
+		if f.Distinct && !isSortKey(key.Expr) && !sent { // a router has checked what the key is of
 			if key.Expr = sameArg(a.Args, key.Expr); key.Expr == nil {
 				return a, types.Errorf("42P10", "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
 			}

@@ -10,6 +10,7 @@ SELECT id FROM wanted WHERE q BETWEEN 'c' AND 'cat';
 SELECT id FROM wanted WHERE q = 'a & b';
 SELECT id, tsquery_cmp(q, 'b & a'), tsquery_le(q, 'b'), greatest(q, 'b'), ARRAY[q] < ARRAY['b'::tsquery], q < ANY (ARRAY['b'::tsquery, 'c']) FROM wanted;
 SELECT array_agg(DISTINCT q), array_agg(id ORDER BY q) FROM wanted;
+SELECT id, array_agg(DISTINCT q) FROM wanted GROUP BY id;
 SELECT 'a'::tsquery < 'b', 'b'::tsquery < 'c', to_tsquery('simple', 'cat') < to_tsquery('simple', 'dog');
 --@ differs: weights and prefix marks tell queries apart
 SELECT 'a:A'::tsquery = 'a', 'a:*'::tsquery = 'a';
