@@ -220,9 +220,9 @@ func (e *Cast) names() bool {
 }
 
 // AssignedValue is the value of an assignment without the cast to the column's type: whoever writes
-// the column casts again.
+// the column casts again. A cast that depends on the search path stays.
 func AssignedValue(e Expr) Expr {
-	if cast, ok := e.(*Cast); ok && !cast.Explicit {
+	if cast, ok := e.(*Cast); ok && !cast.Explicit && !cast.names() {
 		return cast.Arg
 	}
 	return e
