@@ -69,7 +69,7 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 	if x.Materialized { // what REFRESH would refuse fails at once
 		err = s.restrictor.run(s.roleOID(s.catalog()), fill)
 	} else {
-		err = fill()
+		err = refusedNull(fill(), q)
 	}
 	return tagCount("SELECT", n), err
 }
@@ -146,7 +146,11 @@ func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.Column
 		if err != nil {
 			return nil, err
 		}
-		if d := binder.ResultDomain(c.Table, c.Num, c.Domain, env); d != nil && d.Type.OID == c.Type.OID && fits(cat, d, q, c) {
+		declared := binder.ResultDomain(c.Table, c.Num, c.Domain, env)
+		if err := binder.RefuseDomainArray(cat, name, declared); err != nil {
+			return nil, err
+		}
+		if d, ok := cat.DomainByOID(declared); ok && d.Type.OID == c.Type.OID {
 			t = sql.TypeName{Name: sql.Name{d.Schema, d.Name}, At: -1}
 		}
 		out[i] = sql.ColumnDef{Name: name, Type: t, At: -1}
@@ -157,24 +161,36 @@ func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.Column
 	return out, nil
 }
 
-// fits reports whether a domain takes the values of a result column. A join, a subquery or a strict function can give NULL
-// for one that is NOT NULL. PostgreSQL stores that unchecked; here the column has the base type.
-func fits(cat *catalog.Catalog, d *catalog.Domain, q *plan.Query, c plan.ResultColumn) bool {
-	if !slices.ContainsFunc(cat.DomainChain(d.OID), func(d *catalog.Domain) bool { return d.NotNull }) {
-		return true
+// refusedNull explains the error of CREATE TABLE AS for a NULL that has a NOT NULL domain without a cast, as after an outer
+// join. PostgreSQL stores it, but a backup of such a table could not be restored. It returns any other error unchanged.
+func refusedNull(err error, q *plan.Query) error {
+	if types.CodeOf(err) != "23502" || types.AsError(err).DataType == "" || types.AsError(err).Where != "" || checksDomains(q) {
+		return err
 	}
-	rel, ok := cat.ByOID(c.Table)
-	copies := ok && rel.Kind == catalog.KindTable
+	return types.Errorf("0A000", "storing NULL in a column of domain %s is not supported", types.AsError(err).DataType).
+		WithHint("Cast the column to the domain's base type in the query.")
+}
+
+// checksDomains reports whether a query may refuse a value of a domain outside the bodies of routines.
+func checksDomains(q *plan.Query) (found bool) {
 	ir.EachNode(q.Root, func(n ir.Node) bool {
-		switch n := n.(type) {
-		case *ir.Join:
-			copies = copies && n.Kind == ir.InnerJoin
-		case *ir.Aggregate:
-			copies = copies && len(n.Sets) == 0
-		}
-		return copies
+		ir.EachExpr(n, func(e ir.Expr) {
+			found = found || ir.AnyExpr(e, checksDomain)
+		})
+		return !found
 	})
-	return copies
+	return found
+}
+
+func checksDomain(x ir.Expr) bool {
+	call, ok := x.(*ir.Call)
+	if !ok {
+		return false
+	}
+	if r := ir.RoutineOf(call.Fn); r != nil {
+		return r.Verifies != nil || slices.ContainsFunc(r.Inputs(), func(p catalog.Parameter) bool { return p.Domain != 0 })
+	}
+	return call.Fn.Name == "helios.domain_value"
 }
 
 // typeNameOf writes a type as the parser would have read it.

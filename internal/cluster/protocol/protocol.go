@@ -38,6 +38,9 @@ const (
 	// ExtensionCascades has the drop of a schema cascade to what uses its extensions.
 	ExtensionCascades Version = 21
 
+	// ViewDomains gives the columns that LIKE copies from a view their domains.
+	ViewDomains Version = 21
+
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 

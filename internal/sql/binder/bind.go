@@ -115,6 +115,7 @@ type binder struct {
 	ofServer  bool
 	barriers  bool // the plan has one
 	overRow   bool // it binds an expression over a relation's row, such as an index's
+	inRule    bool // see ofRule
 
 	storedEffect string      // see noteCall
 	keyed        *sql.Select // the statement, under Env.RowKeys
@@ -126,6 +127,10 @@ type binder struct {
 	queryless string // the place where there can be no subquery, "" elsewhere
 
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
+
+	fieldDomains map[ir.Expr][]types.OID         // of records, and of arrays of them
+	wholeRows    map[*sql.ColumnRef][]scopeCol   // the columns of the rows of FROM that are named as values
+	typedViews   map[types.OID]*catalog.Relation // see withQueryDomains
 
 	budget     *ir.Budget
 	collations collations

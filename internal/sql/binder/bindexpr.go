@@ -81,6 +81,7 @@ func (k *block) exprAllowingSet(e sql.Expr) (ir.Expr, error) {
 		return nil, errorAt(err, sql.At(e.Pos()))
 	}
 	collator{k}.noteRow(e, x)
+	domainFinder{k}.noteRow(e, x)
 	if o := k.b.env.Meanings.recording(); o != nil {
 		o.bound[e] = x
 	}
@@ -95,7 +96,7 @@ func (k *block) bindExpr(e sql.Expr) (ir.Expr, error) {
 		if k.b.names != nil {
 			return positional(k, e.N)
 		}
-		return k.param(e.N)
+		return domainFinder{k}.checkedParam(e.N)
 	case *sql.ColumnRef:
 		c, err := k.columnRef(e)
 		if err != nil {
@@ -282,6 +283,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 		c, err := k.rowOfStar(e)
 		if err == nil {
 			collator{k}.noteColumn(c)
+			domainFinder{k}.noteColumn(e, c)
 		}
 		k.b.env.Meanings.source(e, c)
 		k.b.env.Meanings.tracing().column(e, c, false)
@@ -300,7 +302,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	}
 	if err == nil {
 		collator{k}.noteColumn(c)
-		domainFinder{k}.noteOuter(e, c)
+		domainFinder{k}.noteColumn(e, c)
 		k.mean(e, c)
 		k.b.env.Meanings.source(e, c)
 	}
@@ -327,6 +329,12 @@ func (k *block) opExpr(e *sql.Op) (ir.Expr, error) {
 	}
 	right, err := k.exprAllowingSet(e.Right)
 	if err != nil {
+		return nil, err
+	}
+	if left, err = (domainFinder{k}).checkedOperand(left, e.Right, right); err != nil {
+		return nil, err
+	}
+	if right, err = (domainFinder{k}).checkedOperand(right, e.Left, left); err != nil {
 		return nil, err
 	}
 	lrow, lok := left.(*ir.Row)

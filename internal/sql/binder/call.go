@@ -102,8 +102,8 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 		return nil, noFunction(f.Name, args)
 	}
 	if name == "pg_typeof" && len(f.Args) == 1 && len(args) == 1 {
-		if declared := (domainFinder{k}).declaredType(f.Args[0], args[0]); declared != 0 {
-			return &ir.Const{Value: types.Int(int64(declared)), Typ: types.T(types.RegtypeOID)}, nil
+		if x, err := (domainFinder{k}).typeOf(f.Args[0]); x != nil || err != nil {
+			return x, err
 		}
 	}
 	padder{k}.arguments(name, args)
@@ -117,7 +117,9 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	}
 	if call.Func != nil {
 		k.b.env.Meanings.resolve(f, call, args)
-		domainFinder{k}.noteResult(f, call, args)
+		if err := (domainFinder{k}).passToBuiltin(f, call, args); err != nil {
+			return nil, err
+		}
 	}
 	if x, err := (collator{k}).builtinCall(call, args); x != nil || err != nil {
 		return x, err
@@ -233,6 +235,12 @@ func (k *block) finishCall(c *ir.Call) (ir.Expr, error) {
 				WithHint("Provide a non-null record argument, or call the function in the FROM clause using a column definition list.")
 		default:
 			c.Fn = fn
+			finder := domainFinder{k}
+			checked, err := finder.checkedFields(c, finder.withFieldDomains(fields, c.Args[0]), true)
+			if err != nil {
+				return nil, err
+			}
+			c = checked.(*ir.Call)
 		}
 	}
 	if !c.Fn.SRF || inFrom {

@@ -60,7 +60,7 @@ func (k *block) coerce(x ir.Expr, to types.Type, context byte) (ir.Expr, error) 
 		if err != nil {
 			return nil, err
 		}
-		checked, err := domainFinder{k}.checkedComposite(row, to.OID)
+		checked, err := domainFinder{k}.checkedComposite(row, x, to.OID)
 		return &ir.Cast{Arg: checked, Typ: to, Explicit: context == 'e'}, err
 	}
 	switch {
@@ -69,11 +69,16 @@ func (k *block) coerce(x ir.Expr, to types.Type, context byte) (ir.Expr, error) 
 	case to.OID == types.AnyOID, to.OID == types.UnknownOID:
 		return k.settle(x), nil
 	case from.OID == types.UnknownOID:
-		return k.coerceUnknown(x, to, context)
+		out, err := k.coerceUnknown(x, to, context)
+		if err != nil {
+			return nil, err
+		}
+		return domainFinder{k}.checkedComposite(out, x, to.OID)
 	case from.OID == to.OID && (to.Mod < 0 || from.Mod == to.Mod):
 		return x, nil
 	case from.OID == to.OID, canCast(from.OID, to.OID, context):
-		return foldCast(k.b.env.Builtin, &ir.Cast{Arg: x, Typ: to, Explicit: context == 'e'}), nil
+		out := foldCast(k.b.env.Builtin, &ir.Cast{Arg: x, Typ: to, Explicit: context == 'e'})
+		return domainFinder{k}.checkedComposite(out, x, to.OID)
 	}
 	return nil, types.Errorf("42846", "cannot cast type %s to %s", types.FormatType(from), to.OID.Name())
 }
@@ -289,9 +294,6 @@ func (k *block) cast(e *sql.Cast) (ir.Expr, error) {
 		return nil, err
 	}
 	out, err := k.explicit(arg, typ)
-	if _, built := arg.(*ir.Row); err == nil && !built && arg.Type().OID != typ.OID {
-		out, err = domainFinder{k}.checkedComposite(out, typ.OID)
-	}
 	if types.CodeOf(err) == "42846" && e.At >= 0 { // there is no such cast, whatever the value
 		return nil, errorAt(err, e.At)
 	}

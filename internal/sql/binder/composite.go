@@ -76,11 +76,21 @@ func castToRow(k *block, e *sql.Cast) (ir.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	row, err := asRow(k, arg, rel.Composite(), e.Type.Dims > 0)
-	if _, built := row.(*ir.Row); err != nil || !built {
-		return row, err
+	declared := rel.OID
+	if e.Type.Dims > 0 {
+		declared = catalog.DomainArray(declared)
 	}
-	return domainFinder{k}.checkedRow(row, rel)
+	domainFinder{k}.note(e, declared)
+	return domainFinder{k}.asCheckedRow(arg, rel, e.Type.Dims > 0)
+}
+
+// asCheckedRow is asRow with the checks of the fields' domains.
+func (f domainFinder) asCheckedRow(x ir.Expr, rel *catalog.Relation, array bool) (ir.Expr, error) {
+	row, err := asRow(f.k, x, rel.Composite(), array)
+	if err != nil {
+		return nil, err
+	}
+	return f.checkedRow(row, x, rel)
 }
 
 // mayBeRow reports whether an expression is NULL or a row, which a cast can give a table's row type
@@ -211,7 +221,7 @@ func rowArguments(k *block, call *builtin.Call, args []ir.Expr) (err error) {
 		}
 		rel, ok := k.b.env.Catalog.ByOID(p.Row)
 		if ok && err == nil && i >= 0 && i < len(args) && args[i].Type().OID == types.UnknownOID && !types.IsUserDefined(p.Type.OID) {
-			args[i], err = asRow(k, args[i], rel.Composite(), types.IsArray(call.Args[i]))
+			args[i], err = domainFinder{k}.asCheckedRow(args[i], rel, types.IsArray(call.Args[i]))
 		}
 	}
 	return err

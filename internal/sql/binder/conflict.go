@@ -93,7 +93,7 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 	in := k.b.topBlock()
 	in.scope = w.scope()
 	if k.b.env.Checked { // a router quotes the index
-		defer k.b.ofCatalog()()
+		defer k.b.ofKey()()
 	}
 	k.b.collations.inferring = true
 	defer func() { k.b.collations.inferring = false }()
@@ -106,7 +106,7 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 		return nil, err
 	}
 	in.scope = relationScope(rel, rel.Name)
-	defer k.b.ofCatalog()()
+	defer k.b.ofKey()()
 	var out []*catalog.Index
 	for _, x := range rel.AllIndexes() {
 		if !x.Unique || x.Hidden && x.Sorts == "" || x.Filling { // a router names the index of sort keys

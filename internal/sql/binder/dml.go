@@ -76,7 +76,7 @@ func (k *block) generate(n *ir.Project, rel *catalog.Relation) (ir.Node, error) 
 
 // generated binds the expression of a generated column over the relation's row.
 func (k *block) generated(rel *catalog.Relation, c *catalog.Column) (ir.Expr, error) {
-	defer k.b.ofCatalog()()
+	defer k.b.ofRule()()
 	in := k.b.topBlock()
 	in.scope = rowScope(rel)
 	x, err := in.expr(c.DefaultExpr())
@@ -134,7 +134,7 @@ func (k *block) checks(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, erro
 	if rel.Partitioned() { // its leaves have them
 		return withPartitionCheck(k.b, rel, nil)
 	}
-	defer k.b.ofCatalog()()
+	defer k.b.ofRule()()
 	typed, err := k.b.withDomains(rel)
 	if err != nil {
 		return nil, err
@@ -165,6 +165,7 @@ func (k *block) checks(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, erro
 		out = append(out, ir.Check{Name: con.Name, Attr: -1, Expr: x})
 	}
 	slices.SortFunc(out[named:], func(a, b ir.Check) int { return strings.Compare(a.Name, b.Name) })
+	out = append(out, domainFinder{in}.indexChecks(rel, set)...)
 	return withPartitionCheck(k.b, rel, k.toCheck(out))
 }
 

@@ -29,7 +29,7 @@
 //   - Expressions: bindexpr.go, conditional.go, array.go, field.go, subquery.go, rowquery.go,
 //     extended.go. fold.go is constant folding, which the optimizer uses too.
 //   - Calls: call.go, routine.go, inline.go, useraggregate.go, extension.go, queryfuncs.go.
-//   - Types: coerce.go, cast.go, regname.go, composite.go, domain.go, domainof.go, padding.go.
+//   - Types: coerce.go, cast.go, regname.go, composite.go, domain*.go, padding.go.
 //     Collations: collation.go, collated*.go.
 //   - Writes: insert.go, dml.go, merge.go, conflict.go, assigntarget.go, updatable.go,
 //     partitionwrite.go. What they must check or fire: foreign.go, exclusion.go, trigger.go,

@@ -84,27 +84,25 @@ func hasSRF(e ir.Expr) bool {
 // domainChecks binds the rules of a domain over a row of the value alone.
 func (k *block) domainChecks(d *catalog.Domain) ([]ir.Check, error) {
 	var out []ir.Check
-	rules, notNull := d.Checks, d.NotNull
-	for _, base := range k.b.env.Catalog.DomainChain(d.Base) { // the innermost rules come first
-		rules, notNull = slices.Concat(base.Checks, rules), notNull || base.NotNull
-	}
-	if notNull {
+	chain := slices.Insert(k.b.env.Catalog.DomainChain(d.Base), 0, d)
+	if slices.ContainsFunc(chain, func(link *catalog.Domain) bool { return link.NotNull }) {
 		out = append(out, ir.Check{Domain: d})
 	}
-	defer k.b.ofCatalog()()
-	row := d.Row()
+	defer k.b.ofRule()()
 	in := k.b.topBlock()
-	in.scope = relationScope(row, row.Name)
-	for _, c := range rules {
-		e, err := sql.ParseExpr(c.Expr)
-		if err != nil {
-			return nil, err
+	for _, link := range slices.Backward(chain) { // the innermost rules come first
+		in.scope = relationScope(link.Row(), d.Name)
+		for _, c := range link.Checks {
+			e, err := sql.ParseExpr(c.Expr)
+			if err != nil {
+				return nil, err
+			}
+			x, err := in.condition(e, "CHECK")
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, ir.Check{Name: c.Name, Attr: -1, Expr: x, Domain: d})
 		}
-		x, err := in.condition(e, "CHECK")
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, ir.Check{Name: c.Name, Attr: -1, Expr: x, Domain: d})
 	}
 	return k.toCheck(out), nil
 }
@@ -122,6 +120,15 @@ func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, e
 			continue
 		}
 		d, ok := k.b.env.Catalog.DomainByOID(c.Domain)
+		if !ok && rel.Kind == catalog.KindView { // an array or a row
+			x, err := domainFinder{k}.checkedAs(&ir.Column{Index: i, Typ: c.Type, Name: c.Name}, c.Domain)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, evaluating(x))
+			out[len(out)-1].Early = true
+			continue
+		}
 		if !ok {
 			return nil, types.Errorf("XX001", "the domain of column %q is missing", c.Name)
 		}
@@ -141,35 +148,19 @@ func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, e
 	return out, nil
 }
 
-// withDomains returns a view with the domains of the table columns that it shows and with the collations of
+// withDomains returns a view with the declared types and the collations of
 // its columns, neither of which the catalog stores. It returns any other relation as it is.
 func (b *binder) withDomains(rel *catalog.Relation) (*catalog.Relation, error) {
 	if rel.Kind != catalog.KindView || rel.ViewQuery() == nil {
 		return rel, nil
 	}
-	if err := b.deeper(); err != nil {
-		return nil, err
-	}
-	defer func() { b.depth-- }()
-	env := b.env
-	env.Role, env.Policies, env.Meanings = 0, false, nil
-	apart := newBinder(env) // the statement needs no privilege for what the view reads
-	defer apart.ofCatalog()()
-	n, err := apart.topBlock().query(rel.ViewQuery(), true)
+	cols, err := b.queryColumns(rel)
 	if err != nil {
 		return nil, err
 	}
 	typed := rel.Clone()
-	for i, c := range n.Cols()[:len(rel.Columns)] {
-		typed.Columns[i].Collation = c.Collation
-		base, ok := env.Catalog.ByOID(c.Table)
-		if !ok || c.Num <= 0 {
-			continue
-		}
-		if base, err = b.withDomains(base); err != nil {
-			return nil, err
-		}
-		typed.Columns[i].Domain = base.Columns[c.Num-1].Domain
+	for i := range typed.Columns {
+		typed.Columns[i].Collation, typed.Columns[i].Domain = cols[i].Collation, cols[i].Domain
 	}
 	return typed, nil
 }
@@ -205,7 +196,7 @@ func CheckDomain(d *catalog.Domain, check string, env Env) (ir.Expr, error) {
 				return nil, err
 			}
 			env.Kept = true
-			return BindExpr(e, d.Row(), types.T(types.BoolOID), env)
+			return BindRule(e, d.Row(), types.T(types.BoolOID), env)
 		}
 	}
 	return nil, types.Errorf("42704", "constraint %q of domain %q does not exist", check, d.Name)

@@ -15,14 +15,18 @@ import (
 // domainFinder recovers the domains of values, whose types in a plan are the domains' base types.
 type domainFinder struct{ k *block }
 
-// of returns the domain of an expression that has been bound, or its DomainArray, or 0.
+// of returns the declared type of an expression that has been bound, as package catalog defines it.
 func (f domainFinder) of(e sql.Expr) types.OID {
 	switch e := e.(type) {
 	case *sql.Cast:
 		if d := FindDomain(e.Type, f.k.b.env.Catalog, f.k.b.env.SearchPath); d != nil {
 			return d.OID
 		}
+		return f.k.b.domains[e]
 	case *sql.ColumnRef:
+		if e.Star {
+			return cmp.Or(f.k.b.domains[e], f.variable(e).Domain)
+		}
 		if c, err := f.k.scope.find(e.Parts); err == nil && c != nil {
 			return f.ofColumn(c.from)
 		}
@@ -35,6 +39,8 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		return f.common(e.Args)
 	case *sql.MinMax:
 		return f.common(e.Args)
+	case *sql.NullIf:
+		return f.unlessDomain(f.of(e.Left))
 	case *sql.Case:
 		results := []sql.Expr{e.Else}
 		for _, w := range e.Whens {
@@ -48,7 +54,7 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		return cmp.Or(f.k.b.domains[e], f.ofAggregate(e))
 	case *sql.ArrayExpr:
 		if len(e.Elems) > 0 {
-			return DomainArray(f.common(e.Elems))
+			return catalog.DomainArray(f.common(e.Elems))
 		}
 	case *sql.Subscript:
 		return f.ofSubscript(e)
@@ -80,72 +86,75 @@ func (f domainFinder) variable(e sql.Expr) builtin.Variable {
 	return builtin.Variable{}
 }
 
-// rowRelation returns the relation or composite type whose row an expression is, or nil. x is the bound expression.
-func (f domainFinder) rowRelation(e sql.Expr, x ir.Expr) *catalog.Relation {
-	cat := f.k.b.env.Catalog
-	if cat == nil || !types.IsRow(x.Type().OID) {
-		return nil
-	}
-	if types.IsComposite(x.Type().OID) {
-		rel, _ := cat.CompositeByOID(x.Type().OID)
-		return rel
-	}
-	if cast, ok := e.(*sql.Cast); ok {
-		t, _ := ResolveDeclared(cast.Type, false, cat, f.k.b.env.SearchPath)
-		rel, _ := cat.ByOID(t.Row)
-		return rel
-	}
-	if ref, ok := e.(*sql.ColumnRef); ok {
-		if c, err := f.k.scope.find(ref.Parts); c != nil && c.row == nil || err != nil { // a column
-			return nil
-		}
-	}
-	if rel, ok := cat.ByOID(f.variable(e).Table); ok {
-		return rel
-	}
-	if ref, ok := e.(*sql.ColumnRef); ok && f.k.scope != nil {
-		if t, err := f.k.scope.table(ref.Parts); t != nil && err == nil {
-			return t.rel
-		}
-	}
-	return nil
-}
-
-// noteOuter records the domain of a column if it belongs to an enclosing query, where the block's scope does not find it.
-func (f domainFinder) noteOuter(e *sql.ColumnRef, c *scopeCol) {
-	if _, outer := c.expr.(*ir.Outer); outer {
+// noteColumn records what the block's scope does not tell of a reference: the columns of a whole row, and the declared type of
+// that or of a column of an enclosing query.
+func (f domainFinder) noteColumn(e *sql.ColumnRef, c *scopeCol) {
+	b := f.k.b
+	if _, outer := c.expr.(*ir.Outer); outer || c.row != nil {
 		f.note(e, f.ofColumn(c.from))
 	}
+	if c.row == nil || c.name != c.from.Name || !b.env.Catalog.HasDomains() { // a variable has no source
+		return
+	}
+	if b.wholeRows == nil {
+		b.wholeRows = map[*sql.ColumnRef][]scopeCol{}
+	}
+	b.wholeRows[e] = c.row
 }
 
-// noteField records the domain of a row's field.
-func (f domainFinder) noteField(e *sql.Field, row ir.Expr, field ir.Col) {
-	f.note(e, field.Domain)
-	if rel := f.rowRelation(e.Arg, row); rel != nil {
-		if c, ok := rel.Column(e.Name); ok {
-			f.note(e, c.Domain)
+// typeOf binds pg_typeof of an expression that has a declared type. It returns nil for any other.
+func (f domainFinder) typeOf(e sql.Expr) (ir.Expr, error) {
+	declared := f.of(e)
+	if declared == 0 {
+		return nil, nil
+	}
+	f.k.b.asksForTypes()
+	element := catalog.DomainElement(declared)
+	if rel, ok := f.k.b.env.Catalog.ByOID(cmp.Or(element, declared)); ok {
+		if declared = rel.RowType; declared == 0 {
+			return nil, types.Errorf("0A000", "the row type of %q is not supported", rel.Name).WithHint("Use tableoid::regclass.")
 		}
 	}
+	if element != 0 {
+		declared = catalog.DomainArray(declared)
+	}
+	return &ir.Const{Value: types.Int(int64(declared)), Typ: types.T(types.RegtypeOID)}, nil
 }
 
-// declaredType returns the domain or the table's row type for which x has another type, or 0.
-func (f domainFinder) declaredType(e sql.Expr, x ir.Expr) types.OID {
-	if domain := f.of(e); domain != 0 || x.Type().OID != types.RecordOID {
-		return domain
+// common returns the declared type that all expressions have, or 0. An untyped or missing one reduces a domain to its base type.
+func (f domainFinder) common(list []sql.Expr) (declared types.OID) {
+	untyped := false
+	for _, e := range list {
+		if e == nil || isUntyped(e) {
+			untyped = true
+			continue
+		}
+		own := f.of(e)
+		if own == 0 || declared != 0 && own != declared {
+			return 0
+		}
+		declared = own
 	}
-	if rel := f.rowRelation(e, x); rel != nil {
-		return rel.RowType
+	if untyped {
+		return f.unlessDomain(declared)
 	}
-	return 0
+	return declared
 }
 
-// common returns the domain that all expressions have, or 0.
-func (f domainFinder) common(list []sql.Expr) types.OID {
-	domain := f.of(list[0])
-	if domain == 0 || slices.ContainsFunc(list[1:], func(e sql.Expr) bool { return f.of(e) != domain }) {
+// unlessDomain returns a declared type that is a row type or an array, and 0 for a domain.
+func (f domainFinder) unlessDomain(declared types.OID) types.OID {
+	if declared == 0 {
 		return 0
 	}
-	return domain
+	if _, ok := f.k.b.env.Catalog.DomainByOID(declared); ok {
+		return 0
+	}
+	return declared
+}
+
+func isUntyped(e sql.Expr) bool {
+	lit, ok := e.(*sql.Literal)
+	return ok && (lit.Kind == 's' || lit.Kind == 'n')
 }
 
 // ofValues returns the domain that a column of VALUES has in all lists, or 0.
@@ -185,78 +194,8 @@ func (f domainFinder) ofColumn(c ir.Col) types.OID {
 	return rel.Columns[c.Num-1].Domain
 }
 
-// ResultDomain returns the domain of a query's result column, or nil. The arguments are the fields of ir.Col.
-func ResultDomain(table types.OID, num int16, domain types.OID, env Env) *catalog.Domain {
+// ResultDomain returns the declared type of a query's result column. The arguments are the fields of ir.Col.
+func ResultDomain(table types.OID, num int16, domain types.OID, env Env) types.OID {
 	c := ir.Col{Table: table, Num: num, Domain: domain}
-	d, _ := env.Catalog.DomainByOID(domainFinder{newBinder(env).topBlock()}.ofColumn(c))
-	return d
-}
-
-// checkedRow lets only those values of a row type pass whose fields are allowed by their domains.
-func (f domainFinder) checkedRow(row ir.Expr, rel *catalog.Relation) (ir.Expr, error) {
-	built, isBuilt := row.(*ir.Row)
-	if isBuilt && built.Present != nil { // NULL, or a whole row of a table
-		return row, nil
-	}
-	var checks []ir.Expr
-	var positions []int
-	for i, c := range rel.Visible() {
-		d, ok := f.k.b.env.Catalog.DomainByOID(c.Domain)
-		if !ok {
-			continue
-		}
-		field := fieldOf(row, i, ir.Col{Name: c.Name, Type: c.Type})
-		checked, err := f.checked(field, d)
-		switch {
-		case err != nil:
-			return nil, err
-		case isBuilt:
-			built.Fields[i] = checked
-		case checked != field:
-			checks, positions = append(checks, checked), append(positions, i)
-		}
-	}
-	if checks == nil {
-		return row, nil
-	}
-	if ir.IsVolatile(row) || hasSRF(row) {
-		return checkedOnce(row, checks, positions), nil
-	}
-	// The first function is strict, so the fields of a NULL are not checked.
-	present := &builtin.Func{Name: "helios.present", Kind: 'f', Volatility: 'i', Strict: true, Ret: types.BoolOID}
-	present.Eval = func(*builtin.Context, []types.Value) (types.Value, error) { return types.Bool(true), nil }
-	first := &builtin.Func{Name: "helios.checked_row", Kind: 'f', Volatility: 'v', Ret: row.Type().OID}
-	first.Eval = func(_ *builtin.Context, args []types.Value) (types.Value, error) { return args[0], nil }
-	when := ir.When{
-		Cond:   &ir.Call{Fn: present, Args: []ir.Expr{row}, Typ: ir.BoolType},
-		Result: &ir.Call{Fn: first, Args: slices.Insert(checks, 0, row), Typ: row.Type()},
-	}
-	return &ir.Case{Whens: []ir.When{when}, Else: ir.NullOf(row.Type()), Typ: row.Type()}, nil
-}
-
-// checkedOnce applies the checks of some fields to one evaluation of a row. Each is a call that tests for NULL, since
-// checked refuses other rules for a volatile value.
-func checkedOnce(row ir.Expr, checks []ir.Expr, positions []int) ir.Expr {
-	fn := &builtin.Func{Name: "helios.checked_row", Kind: 'f', Volatility: 'v', Strict: true, Ret: row.Type().OID}
-	fn.Eval = func(ctx *builtin.Context, args []types.Value) (types.Value, error) {
-		fields := args[0].AsRecord()
-		for i, at := range positions {
-			if _, err := checks[i].(*ir.Call).Fn.Eval(ctx, fields[at:at+1]); err != nil {
-				return types.Null, err
-			}
-		}
-		return args[0], nil
-	}
-	return &ir.Call{Fn: fn, Args: []ir.Expr{row}, Typ: row.Type()}
-}
-
-// checkedComposite is checkedRow for a value that has just got a composite type. It returns any other unchanged.
-func (f domainFinder) checkedComposite(x ir.Expr, typ types.OID) (ir.Expr, error) {
-	if !types.IsComposite(typ) {
-		return x, nil
-	}
-	if rel, ok := f.k.b.env.Catalog.CompositeByOID(typ); ok && !f.k.b.env.Checked {
-		return f.checkedRow(x, rel)
-	}
-	return x, nil
+	return domainFinder{newBinder(env).topBlock()}.ofColumn(c)
 }

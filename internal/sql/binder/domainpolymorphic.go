@@ -3,7 +3,6 @@ package binder
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -11,26 +10,6 @@ import (
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
-
-// domainArrayBit makes the OID of a domain's array type from the domain's. No other OID has it. The catalog has no such
-// types: only expressions do, and their values are arrays of the base type.
-const domainArrayBit types.OID = 1 << 31
-
-// DomainArray returns the array type of a domain, and 0 for 0. An array type is its own.
-func DomainArray(domain types.OID) types.OID {
-	if domain == 0 {
-		return 0
-	}
-	return domain | domainArrayBit
-}
-
-// DomainElement returns the domain whose array type an OID is, or 0.
-func DomainElement(array types.OID) types.OID {
-	if array&domainArrayBit == 0 {
-		return 0
-	}
-	return array &^ domainArrayBit
-}
 
 // polymorphicDomains has the domain that anyelement and its relatives stand for in one call, and that of anycompatible.
 type polymorphicDomains [2]types.OID
@@ -52,7 +31,7 @@ func (p polymorphicDomains) of(declared types.OID) types.OID {
 	case family < 0:
 		return 0
 	case array:
-		return DomainArray(p[family])
+		return catalog.DomainArray(p[family])
 	default:
 		return p[family]
 	}
@@ -66,10 +45,7 @@ func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args [
 	}
 	var seen [len(found)]bool
 	for i, x := range args {
-		at := min(i, len(params)-1)
-		if call.Order != nil {
-			at = slices.Index(call.Order, i)
-		}
+		at := parameterOf(call, i)
 		if at < 0 || x.Type().OID == types.UnknownOID {
 			continue
 		}
@@ -79,7 +55,7 @@ func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args [
 		}
 		domain := f.of(written[i])
 		if packed := call.Pack >= 0 && i >= call.Pack; array && !packed {
-			domain = DomainElement(domain)
+			domain = catalog.DomainElement(domain)
 		}
 		if seen[family] && found[family] != domain {
 			domain = 0
@@ -89,13 +65,25 @@ func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args [
 	return found
 }
 
-// noteResult records the domain of a built-in function's polymorphic result.
-func (f domainFinder) noteResult(e *sql.FuncCall, call *builtin.Call, args []ir.Expr) {
-	if declared := builtin.FuncByOID(call.Func.OID); declared != nil && builtin.IsPolymorphic(declared.Ret) {
-		original := *call
-		original.Func = declared
-		f.note(e, f.polymorphic(&original, e.Args, args).of(declared.Ret))
+// parameterOf returns the position of the parameter that gets argument i of a call, or -1.
+func parameterOf(call *builtin.Call, i int) int {
+	if call.Order != nil {
+		return slices.Index(call.Order, i)
 	}
+	return min(i, len(call.Func.Args)-1)
+}
+
+// passToBuiltin records the domain of a built-in function's polymorphic result, and checks its untyped arguments.
+func (f domainFinder) passToBuiltin(e *sql.FuncCall, call *builtin.Call, args []ir.Expr) error {
+	declared := builtin.FuncByOID(call.Func.OID)
+	if declared == nil || !slices.ContainsFunc(declared.Args, builtin.IsPolymorphic) {
+		return nil
+	}
+	original := *call
+	original.Func = declared
+	domains := f.polymorphic(&original, e.Args, args)
+	f.note(e, domains.of(declared.Ret))
+	return f.checkedArguments(&original, domains, args)
 }
 
 // ofAggregate returns the domain of a built-in aggregate that has a polymorphic result, or 0.
@@ -103,9 +91,9 @@ func (f domainFinder) ofAggregate(e *sql.FuncCall) types.OID {
 	switch name, system := bareName(e.Name); {
 	case !system:
 	case name == "array_agg" && len(e.Args) == 1:
-		return DomainArray(f.of(e.Args[0]))
+		return catalog.DomainArray(f.of(e.Args[0]))
 	case (name == "min" || name == "max") && len(e.Args) == 1:
-		return DomainArray(DomainElement(f.of(e.Args[0])))
+		return catalog.DomainArray(catalog.DomainElement(f.of(e.Args[0])))
 	case name == "mode" && e.Within && len(e.OrderBy) == 1:
 		return f.of(e.OrderBy[0].Expr)
 	}
@@ -117,15 +105,11 @@ func (f domainFinder) ofConcatenation(e *sql.Op) types.OID {
 	if e.Name != "||" || e.Left == nil {
 		return 0
 	}
-	untyped := func(x sql.Expr) bool {
-		lit, ok := x.(*sql.Literal)
-		return ok && (lit.Kind == 's' || lit.Kind == 'n')
-	}
 	left, right := f.of(e.Left), f.of(e.Right)
 	switch {
-	case DomainElement(left) != 0 && (DomainArray(right) == left || untyped(e.Right)):
+	case catalog.DomainElement(left) != 0 && (catalog.DomainArray(right) == left || isUntyped(e.Right)):
 		return left
-	case DomainElement(right) != 0 && (DomainArray(left) == right || untyped(e.Left)):
+	case catalog.DomainElement(right) != 0 && (catalog.DomainArray(left) == right || isUntyped(e.Left)):
 		return right
 	}
 	return 0
@@ -138,21 +122,63 @@ func (f domainFinder) ofSubscript(e *sql.Subscript) types.OID {
 		e = e.Arg.(*sql.Subscript)
 		slice = slice || e.Slice
 	}
-	element := DomainElement(f.of(e.Arg))
+	element := catalog.DomainElement(f.of(e.Arg))
 	if slice {
-		return DomainArray(element)
+		return catalog.DomainArray(element)
 	}
 	return element
 }
 
-// apply gives the polymorphic parameters and the result of an instantiated routine their domains, if it can tell them
-// from the base types. It is then neither inlined nor sent to shards, which would see only those.
-// To keep an index on its calls usable, it goes without the domains' checks, as the index does.
-func (p polymorphicDomains) apply(r *catalog.Routine, relations []*catalog.Relation) {
-	if p == (polymorphicDomains{}) || !ir.AsksForTypes(r) && (!p.checkedIn(r) || isIndexed(r, relations)) {
+// checkedArguments casts the untyped arguments of a call that stand for a domain, or for an array of one, to that type.
+func (f domainFinder) checkedArguments(call *builtin.Call, p polymorphicDomains, args []ir.Expr) (err error) {
+	for i := 0; i < len(args) && err == nil && p != (polymorphicDomains{}); i++ {
+		at := parameterOf(call, i)
+		if at < 0 || args[i].Type().OID != types.UnknownOID {
+			continue
+		}
+		domain := p.of(call.Func.Args[at])
+		if call.Pack >= 0 && i >= call.Pack {
+			domain = catalog.DomainElement(domain)
+		}
+		args[i], err = f.checkedLiteral(args[i], types.T(call.Args[i]), domain)
+	}
+	return err
+}
+
+// checkedLiteral casts an untyped value to a declared type over typ, if that refuses some values.
+func (f domainFinder) checkedLiteral(x ir.Expr, typ types.Type, declared types.OID) (ir.Expr, error) {
+	if !f.k.b.checksValues() || f.k.b.overRow || !f.k.b.env.Catalog.Constrains(declared) {
+		return x, nil
+	}
+	x, err := f.k.implicit(x, typ)
+	if err != nil {
+		return nil, err
+	}
+	return f.checkedAs(x, declared)
+}
+
+// checkedOperand casts an untyped operand to the type of the other one, if that is an array of a domain.
+func (f domainFinder) checkedOperand(x ir.Expr, written sql.Expr, other ir.Expr) (ir.Expr, error) {
+	if x.Type().OID != types.UnknownOID || !types.IsArray(other.Type().OID) {
+		return x, nil
+	}
+	return f.checkedLiteral(x, types.T(other.Type().OID), catalog.DomainArray(catalog.DomainElement(f.of(written))))
+}
+
+// apply gives the polymorphic parameters and the result of an instantiated routine their declared types, if it can tell them
+// from the base types. It is then not inlined, nor sent in a fragment to shards, which would see only those.
+// To keep an index on its calls usable, it goes without the domains' checks, which the index's rows have passed.
+func (p polymorphicDomains) apply(b *binder, r *catalog.Routine, written []sql.Expr) {
+	if p == (polymorphicDomains{}) {
 		return
 	}
-	r.OnShards = false
+	asks := ir.AsksForTypes(r)
+	if asks {
+		b.asksForTypes()
+	} else if !p.checkedIn(r) || !b.inRule && isIndexed(r, written, b.relations) {
+		return
+	}
+	r.OnShards = r.OnShards && b.inRule && !asks // the name of a type depends on the search path
 	if domain := p.of(r.Result.Type.OID); domain != 0 {
 		r.Returns.Domain = domain
 	}
@@ -163,9 +189,9 @@ func (p polymorphicDomains) apply(r *catalog.Routine, relations []*catalog.Relat
 	}
 }
 
-// ofOutputs returns the domains of a routine's output parameters, if there are several.
+// ofOutputs returns the domains of a routine's output parameters, if they make up a row.
 func (p polymorphicDomains) ofOutputs(r *catalog.Routine) (domains []types.OID) {
-	if outputs := r.Outputs(); len(outputs) > 1 {
+	if outputs := r.Outputs(); len(outputs) > 1 || r.Procedure {
 		for _, param := range outputs {
 			domains = append(domains, cmp.Or(param.Domain, p.of(param.Type.OID)))
 		}
@@ -175,18 +201,9 @@ func (p polymorphicDomains) ofOutputs(r *catalog.Routine) (domains []types.OID) 
 
 // checkedIn reports whether a routine may assign to a domain that has rules.
 func (p polymorphicDomains) checkedIn(r *catalog.Routine) bool {
-	hasChecks := func(domain types.OID) bool {
-		return slices.ContainsFunc(r.Catalog.DomainChain(domain), func(d *catalog.Domain) bool { return len(d.Checks) > 0 })
+	constrained := func(param catalog.Parameter) bool { return r.Catalog.Constrains(p.of(param.Type.OID)) }
+	if r.Language != "sql" {
+		return slices.ContainsFunc(p[:], r.Catalog.Constrains)
 	}
-	return hasChecks(p.of(r.Result.Type.OID)) || r.Language != "sql" && slices.ContainsFunc(p[:], hasChecks)
-}
-
-// isIndexed reports whether the keys or the predicate of an index of the relations name a routine.
-func isIndexed(r *catalog.Routine, relations []*catalog.Relation) bool {
-	call := "." + sql.QuoteIdent(r.Name) + "("
-	inKey := func(k catalog.IndexKey) bool { return strings.Contains(k.Expr, call) }
-	inIndex := func(x *catalog.Index) bool {
-		return strings.Contains(x.Where, call) || slices.ContainsFunc(x.Keys, inKey)
-	}
-	return slices.ContainsFunc(relations, func(rel *catalog.Relation) bool { return slices.ContainsFunc(rel.AllIndexes(), inIndex) })
+	return r.Catalog.Constrains(p.of(r.Result.Type.OID)) || slices.ContainsFunc(r.Outputs(), constrained)
 }

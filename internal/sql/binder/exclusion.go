@@ -24,7 +24,7 @@ func (e excluder) watch(key *ir.ForeignKey, w ir.Change) (*ir.Watch, error) {
 	x, _ := e.rel.IndexByOID(key.Index)
 	in := e.b.topBlock()
 	in.scope = relationScope(e.rel, e.rel.Name)
-	defer e.b.ofCatalog()()
+	defer e.b.ofKey()()
 	var list []sql.Expr
 	for i, k := range x.Keys {
 		if list = append(list, x.Keys[i].ParsedExpr()); k.Column != 0 {

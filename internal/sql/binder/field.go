@@ -66,27 +66,31 @@ func (k *block) field(e *sql.Field) (ir.Expr, error) {
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)
 	}
-	domainFinder{k}.noteField(e, arg, fields[i])
+	domainFinder{k}.note(e, fields[i].Domain)
 	return collator{k}.selectField(arg, i, fields[i]), nil
 }
 
 // fieldsOf are the fields of a row value as far as the expression tells.
 func (k *block) fieldsOf(e sql.Expr, x ir.Expr) []ir.Col {
+	return domainFinder{k}.withFieldDomains(collator{k}.fieldsOf(e, x), x)
+}
+
+func (c collator) fieldsOf(e sql.Expr, x ir.Expr) []ir.Col {
 	if types.IsArray(x.Type().OID) {
 		return nil
 	}
 	if isCallOf(x, builtin.HeldValue) {
-		return collator{k}.origin(x)
+		return c.origin(x)
 	}
 	if ref, ok := e.(*sql.ColumnRef); ok {
-		if c, err := k.resolve(ref.Parts); err == nil && c != nil && len(c.from.Fields) > 0 {
-			return c.from.Fields
+		if col, err := c.resolve(ref.Parts); err == nil && col != nil && len(col.from.Fields) > 0 {
+			return col.from.Fields
 		}
 	}
 	if s, ok := x.(*ir.SetRef); ok {
-		x = k.sets[s.Index]
+		x = c.sets[s.Index]
 	}
-	return collator{k}.collated(rowFields(x), x)
+	return c.collated(rowFields(x), x)
 }
 
 // rowFields gives the fields of a record, nil if they are not known.

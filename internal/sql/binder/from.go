@@ -179,7 +179,7 @@ func (k *block) fromTable(t *sql.Table) (ir.Node, *scope, error) {
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
 	scan := ir.NewScan(rel, alias)
-	sc := relationScope(rel, alias).withWritten(scan, k.b.env.Checked).asked(need).asOf(t.Known)
+	sc := k.b.scanScope(rel, alias).withWritten(scan, k.b.env.Checked).asked(need).asOf(t.Known)
 	if sc.tables[0].catalog = k.b.env.Catalog; t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}

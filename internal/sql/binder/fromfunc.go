@@ -17,7 +17,8 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 	saved, savedClause := k.scope, k.clause
 	k.scope, k.clause = &scope{}, clauseFrom
 	defer func() { k.scope, k.clause = saved, savedClause }()
-	for _, f := range spreadUnnest(t.Funcs) {
+	funcs := spreadUnnest(t.Funcs)
+	for _, f := range funcs {
 		x, name, err := k.tableFunction(f)
 		if err != nil {
 			return nil, nil, err
@@ -26,6 +27,7 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 		if err != nil {
 			return nil, nil, errorAt(err, sql.At(f.Pos()))
 		}
+		cols = domainFinder{k}.withFieldDomains(cols, x)
 		if len(cols) == 1 && cols[0].Domain == 0 && cols[0].Type.OID == x.Type().OID {
 			cols[0].Domain = domainFinder{k}.of(f)
 		}
@@ -34,9 +36,12 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 			scan.Alias = name
 		}
 		if len(t.Columns) > 0 {
-			x = withFields(x, cols)
+			x, err = domainFinder{k}.checkedList(withFields(x, cols), cols)
 		} else if spreadsRows(x) != nil {
 			x = spreadRows(x, cols)
+		}
+		if err != nil {
+			return nil, nil, err
 		}
 		scan.Funcs = append(scan.Funcs, x)
 		scan.Widths = append(scan.Widths, len(cols))
@@ -51,6 +56,8 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 	sc.tables[0].scalar = value && !t.Ordinality
 	if oid := scan.Funcs[0].Type().OID; types.IsComposite(oid) && len(scan.Funcs) == 1 && !t.Ordinality {
 		sc.tables[0].rowType = oid
+	} else if oid == types.RecordOID && len(scan.Funcs) == 1 && !t.Ordinality {
+		sc.tables[0].declared = domainFinder{k}.of(funcs[0])
 	}
 	alias := t.Alias
 	if alias != nil && scalar && len(alias.Columns) == 0 && len(t.Columns) == 0 {

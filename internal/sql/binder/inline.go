@@ -252,9 +252,8 @@ func inlineTable(k *block, scan *ir.FuncScan) ir.Node {
 
 // needChecks reports whether some columns have to pass the checks of a domain to become the wanted ones.
 func (f domainFinder) needChecks(cols, wanted []ir.Col) bool {
-	hasChecks := func(d *catalog.Domain) bool { return len(d.Checks) > 0 }
 	for i, c := range wanted {
-		if c.Domain != f.ofColumn(cols[i]) && slices.ContainsFunc(f.k.b.env.Catalog.DomainChain(c.Domain), hasChecks) {
+		if c.Domain != f.ofColumn(cols[i]) && f.k.b.env.Catalog.Constrains(c.Domain) {
 			return true
 		}
 	}

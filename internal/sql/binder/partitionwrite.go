@@ -29,7 +29,7 @@ func partitionsOf(b *binder, rel *catalog.Relation) *ir.Partitions {
 
 // partitionKey binds the key of a partitioned table over a row of rel, which is in its tree.
 func partitionKey(b *binder, parent, rel *catalog.Relation) (key []ir.Expr, err error) {
-	defer b.ofCatalog()()
+	defer b.ofKey()()
 	k := b.topBlock()
 	k.scope = rowScope(rel)
 	for _, part := range parent.Partitioning.Keys {

@@ -102,7 +102,7 @@ func routineCall(k *block, f *sql.FuncCall) (ir.Expr, error) {
 	if call == nil || err != nil {
 		return nil, err
 	}
-	domainFinder{k}.note(f, ir.RoutineOf(call.Fn).Returns.Domain)
+	domainFinder{k}.note(f, ir.RoutineOf(call.Fn).Returns.Declared())
 	if x := inlineValue(k, domainFinder{k}.withoutNeedlessChecks(call, f)); x != nil {
 		return x, nil
 	}
@@ -148,9 +148,12 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	r.Pinned = pinned
 	k.b.env.Meanings.resolve(f, call, args)
 	var domains polymorphicDomains
-	if !k.b.env.Checked && !k.b.overRow && (!k.b.env.Kept || k.b.viewed > 0) { // fragments, indexes and generated columns have base types
+	if k.b.seesDomains() {
 		domains = domainFinder{k}.polymorphic(call, written, args)
 		domainFinder{k}.note(f, domains.of(r.Result.Type.OID))
+	}
+	if err := (domainFinder{k}).checkedArguments(call, domains, args); err != nil {
+		return nil, err
 	}
 	if args, err = routineArgs(k, call, args); err != nil {
 		return nil, err
@@ -158,7 +161,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
-	domains.apply(r, k.b.relations)
+	domains.apply(k.b, r, written)
 	r.OutputDomains = domains.ofOutputs(r)
 	if err := (collator{k}).passTo(r, args); err != nil {
 		return nil, err
@@ -200,7 +203,7 @@ func routineArgs(k *block, call *builtin.Call, args []ir.Expr) ([]ir.Expr, error
 			}
 		}
 		if rel, ok := k.b.env.Catalog.ByOID(p.Row); ok && p.Type.OID == types.ArrayOf(types.RecordOID) {
-			if out[i], err = asRow(k, out[i], rel.Composite(), true); err != nil {
+			if out[i], err = (domainFinder{k}).asCheckedRow(out[i], rel, true); err != nil {
 				return nil, err
 			}
 		}

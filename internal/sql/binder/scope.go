@@ -21,16 +21,17 @@ type scope struct {
 
 // scopeTable is one item of FROM under its name.
 type scopeTable struct {
-	rowType types.OID // of a function that returns a composite type; else 0
-	name    string
-	schema  string // of a table named without alias
-	rel     *catalog.Relation
-	catalog *catalog.Catalog // that has its partitions; nil in a stored expression
-	cols    []scopeCol
-	later   []scopeCol          // columns that a view does not know: of its whole row alone
-	system  map[string]scopeCol // tableoid, helios_slot
-	key     []int               // row columns of the primary key, for functional dependency
-	scalar  bool                // a function of one column: its name means the value
+	rowType  types.OID // of a function that returns a composite type; else 0
+	declared types.OID // of a function that returns the rows of a relation; else 0
+	name     string
+	schema   string // of a table named without alias
+	rel      *catalog.Relation
+	catalog  *catalog.Catalog // that has its partitions; nil in a stored expression
+	cols     []scopeCol
+	later    []scopeCol          // columns that a view does not know: of its whole row alone
+	system   map[string]scopeCol // tableoid, helios_slot
+	key      []int               // row columns of the primary key, for functional dependency
+	scalar   bool                // a function of one column: its name means the value
 	// locked says that a subquery or view locks its rows itself, nullable that an outer join
 	// may put NULLs in the place of the row.
 	locked, nullable bool
@@ -170,7 +171,13 @@ func (t *scopeTable) rowCols() []scopeCol { return append(starCols(t.cols), t.la
 
 // row is the whole row as a column, which asks for all of them.
 func (t *scopeTable) row() *scopeCol {
-	return &scopeCol{name: t.name, expr: t.wholeRow(), row: t.rowCols()}
+	from := ir.Col{Name: t.name, Domain: t.declared}
+	if t.rel != nil {
+		from.Domain = t.rel.OID
+	} else if t.scalar {
+		from.Domain = t.cols[0].from.Domain
+	}
+	return &scopeCol{name: t.name, expr: t.wholeRow(), row: t.rowCols(), from: from}
 }
 
 // asOf leaves the columns that a view's table had when the view was made, by their numbers; nil

@@ -45,12 +45,8 @@ func mayMaintainIndexes(env Env, rel *catalog.Relation, set []ir.Assign) error {
 		return nil
 	}
 	for _, x := range rel.Indexes {
-		exprs := []sql.Expr{x.WhereExpr()}
-		for i := range x.Keys {
-			exprs = append(exprs, x.Keys[i].ParsedExpr())
-		}
-		for _, e := range exprs {
-			if e == nil || !callsQualified(e) || set != nil && !readsAssigned(e, rel, set) {
+		for _, e := range indexExprs(x) {
+			if set != nil && !readsAssigned(e, rel, set) {
 				continue
 			}
 			m, quiet := &Meanings{}, env

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
@@ -168,7 +169,7 @@ func (k *block) subquery(e *sql.Subquery) (ir.Expr, error) {
 	if finder := (domainFinder{k}); s.Kind == ir.ScalarPlan {
 		finder.note(e, finder.ofColumn(cols[0]))
 	} else if s.Kind == ir.ArrayPlan {
-		finder.note(e, DomainArray(finder.ofColumn(cols[0])))
+		finder.note(e, catalog.DomainArray(finder.ofColumn(cols[0])))
 	}
 	collator{k}.noteColumn(&scopeCol{expr: s, from: cols[0]})
 	return s, nil

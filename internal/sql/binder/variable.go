@@ -30,6 +30,18 @@ type storedBody interface{ Stored() bool }
 // collatedCall is implemented by Variables that know catalog.Routine.Collation of the running call.
 type collatedCall interface{ CallCollation() string }
 
+// typedPlan is implemented by Variables that share a plan among rows of different relations with the same columns.
+type typedPlan interface {
+	// AsksForTypes reports that the plan depends on which relations those are.
+	AsksForTypes()
+}
+
+func (b *binder) asksForTypes() {
+	if plan, ok := b.env.Variables.(typedPlan); ok {
+		plan.AsksForTypes()
+	}
+}
+
 // names binds the variables of the routine that a statement belongs to, or the arguments of a
 // function that is being inlined.
 type names interface {

@@ -27,8 +27,8 @@ type Variable struct {
 	Fields []Variable // of a row
 	// Collation names the collation of text; "" is the database's default.
 	Collation string
-	// Domain is the domain that it is declared with, and Table the relation whose row type it has. Either may be 0.
-	Domain, Table types.OID
+	// Domain is its declared type, as package catalog defines it, or 0.
+	Domain types.OID
 }
 
 // ResolveAmong is ResolveCall over the given overloads of a name. Of overloads with the same

@@ -32,7 +32,8 @@ func (d *Domain) key() objectKey { return objectKey{d.Database, d.Name, d.OID} }
 
 // Row is a relation whose only column is the value that the checks are about.
 func (d *Domain) Row() *Relation {
-	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type}}}
+	value := Column{Num: 1, Name: "value", Type: d.Type, Domain: d.Base}
+	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{value}}
 }
 
 // Domains gives the database's domains in order of their OID.

@@ -220,8 +220,10 @@ type Routine struct {
 	Returns TypeRef
 	// Columns are those of a result that is a row; nil for a value, or a record of unknown shape.
 	Columns []Column
-	// OutputDomains are the domains of Columns that are output parameters, or nil. The call does not check them.
+	// OutputDomains are the domains of Columns that are output parameters, or nil.
 	OutputDomains []types.OID
+	// Verifies is nil unless the routine stands for a built-in function whose result has to pass domains. It has no body.
+	Verifies *Verification
 	// Spread asks for rows of Columns, as FROM wants them, instead of one value per row.
 	Spread bool
 	// Contained and OnShards are Catalog.SelfContained and Catalog.Portable.

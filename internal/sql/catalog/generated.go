@@ -8,7 +8,7 @@ import (
 )
 
 // sessionReaders are the functions and keywords for which a shard has other values than a router's client.
-var sessionReaders = []string{"current_user", "current_role", "user", "session_user", "getpgusername", "current_setting"}
+var sessionReaders = []string{"pg_typeof", "current_user", "current_role", "user", "session_user", "getpgusername", "current_setting"}
 
 // Generators returns the users' functions that the expression of a generated column may call.
 func (c *Catalog) Generators(column *Column) (found []*Function) {

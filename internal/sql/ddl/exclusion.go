@@ -45,6 +45,9 @@ func (b *builder) addExclusion(k sql.Constraint) error {
 	if err != nil {
 		return err
 	}
+	if err := (storedValues{b.applier}).requireBaseTypes(b.rel, x); err != nil {
+		return err
+	}
 	b.change.Notices = b.change.Notices[:notices] // they are about the use of the index by queries
 	x.Constraint, x.Deferrable = true, k.Deferrable
 	c := catalog.Constraint{

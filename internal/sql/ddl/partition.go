@@ -59,7 +59,8 @@ func (d partitioner) partitionBy(rel *catalog.Relation, by *sql.PartitionBy) err
 		if err = cmp.Or(err, checkBtreeKey(t, key)); err != nil {
 			return err
 		}
-		if err := storedValues(d).admitIndex(rel, &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{key}}); err != nil {
+		keyed := &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{key}}
+		if err := cmp.Or(storedValues(d).admitIndex(rel, keyed), storedValues(d).requireBaseTypes(rel, keyed)); err != nil {
 			return err
 		}
 		wholeRow := func(name string) bool { _, isColumn := rel.Column(name); return !isColumn && name == rel.Name }

@@ -105,6 +105,22 @@ func (s storedValues) admitIndex(table *catalog.Relation, x *catalog.Index) erro
 			"Store the value in a column, which for an index can be a generated one.")
 	}
 	s.markRounding(table, x)
+	if x.Unique {
+		return s.requireBaseTypes(table, x)
+	}
+	return nil
+}
+
+// requireBaseTypes refuses a key that decides which rows are allowed, if it would differ from its expression in a query.
+func (s storedValues) requireBaseTypes(table *catalog.Relation, x *catalog.Index) error {
+	asks := binder.AsksForDomain(x.Where, table, s.bindKept())
+	for _, key := range x.Keys {
+		asks = asks || binder.AsksForDomain(key.Expr, table, s.bindKept())
+	}
+	if asks && !s.kept {
+		return notYet("a key that passes a domain or a row to a polymorphic function that calls pg_typeof",
+			"Store the value in a generated column, or cast the argument to its base type.")
+	}
 	return nil
 }
 

@@ -138,6 +138,8 @@ func (e *expression) Value(ctx context.Context) (types.Value, types.Type, error)
 	return v, e.query.Columns[0].Type, err
 }
 
+func (e *expression) Declared() types.OID { return e.query.Columns[0].Domain }
+
 func (e *extension) Extends() (param int, fn *builtin.Func) {
 	return e.call.Args[0].(*ir.Param).N, e.call.Fn
 }

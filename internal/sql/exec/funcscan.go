@@ -55,6 +55,9 @@ func (s *setFunc) rows(env *Env, row types.Row) (next nextRow, stop func(), err 
 	if err != nil || s.call.Fn.Strict && hasNull(args) {
 		return pull(func(func(types.Row, error) bool) {}, err)
 	}
+	if s.routine != nil && s.routine.routine.Verifies != nil {
+		return s.verifiedRows(env, args)
+	}
 	if s.routine != nil {
 		next, stop = s.routine.rows(env, args)
 		return next, stop, nil

@@ -140,7 +140,7 @@ func NewConverter(ctx context.Context, old, rel *catalog.Relation, changed []bin
 	}
 	values := make([]func(types.Row) (types.Value, error), len(changed))
 	for i, c := range changed {
-		x, err := binder.BindExpr(c.Expr, old, rel.Columns[c.Column-1].Type, env)
+		x, err := binder.BindRule(c.Expr, old, rel.Columns[c.Column-1].Type, env)
 		if err != nil {
 			return nil, err
 		}
@@ -269,7 +269,7 @@ func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, co
 			continue
 		}
 		env.Kept = true
-		x, err := binder.BindExpr(c.CheckExpr(), rel, types.T(types.BoolOID), env)
+		x, err := binder.BindRule(c.CheckExpr(), rel, types.T(types.BoolOID), env)
 		if err != nil {
 			return nil, err
 		}

@@ -96,6 +96,9 @@ func (v *invoker) with(env *Env, call func(context.Context, *plpgsql.Interpreter
 
 // compileRoutine calls a user's function.
 func (env *Env) compileRoutine(e *ir.Call) (evaluator, error) {
+	if ir.RoutineOf(e.Fn).Verifies != nil {
+		return env.compileVerified(e)
+	}
 	args, err := env.compileAll(e.Args)
 	v := &invoker{routine: ir.RoutineOf(e.Fn)}
 	return func(env *Env, row types.Row) (result types.Value, err error) {

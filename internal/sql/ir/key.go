@@ -92,6 +92,9 @@ func writeRoutineKey(b *strings.Builder, r *catalog.Routine) {
 	if r.Collation != "" {
 		b.WriteString(strconv.Quote(r.Collation))
 	}
+	if r.Verifies != nil {
+		fmt.Fprint(b, r.Returns.Declared(), *r.Verifies)
+	}
 	for i, t := range r.Types {
 		if t.Domain != 0 && t.Domain != r.Params[i].Domain && AsksForTypes(r) {
 			fmt.Fprintf(b, "d%d.%d", i, t.Domain)

@@ -26,7 +26,7 @@ type Col struct {
 	Fields []Col
 	// Collation names the collation of text; "" is the database's default. Only the binder keeps it up.
 	Collation string
-	// Domain is the domain of a computed value; that of a table's column is in the catalog. Only the binder keeps it up.
+	// Domain is the declared type of a computed value; that of a table's column is in the catalog. Only the binder keeps it up.
 	Domain types.OID
 }
 

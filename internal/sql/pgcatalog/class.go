@@ -211,7 +211,7 @@ func (v *View) attributesOf(r *catalog.Relation, emit func(fields)) {
 	case catalog.KindTable:
 		emit(v.attribute(r.OID, &catalog.Column{Num: -6, Name: "tableoid", Type: types.T(types.OIDOID), NotNull: true}))
 	}
-	for _, c := range userColumns(r) {
+	for _, c := range userColumns(v.withDomains(r)) {
 		row := v.attribute(r.OID, c)
 		if r.Partition != nil && !c.Dropped {
 			row["attislocal"], row["attinhcount"] = false, 1

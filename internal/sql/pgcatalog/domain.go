@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -68,4 +69,19 @@ func (v *View) infoDomains(emit func(fields)) {
 		}
 		emit(f)
 	}
+}
+
+// withDomains returns a view or a materialized view with the domains of its columns, and any other relation as it is.
+// An array of a domain has no row in pg_type, so it keeps its base type.
+func (v *View) withDomains(r *catalog.Relation) *catalog.Relation {
+	if r.View == "" {
+		return r
+	}
+	typed := binder.WithQueryDomains(r, v.bindEnv())
+	for _, c := range typed.Visible() {
+		if _, ok := v.cat.DomainByOID(c.Domain); !ok && c.Domain != 0 {
+			c.Domain = 0
+		}
+	}
+	return typed
 }

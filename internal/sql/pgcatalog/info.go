@@ -79,7 +79,7 @@ func (v *View) infoColumns(s Session, emit func(fields)) {
 	user, p := v.roleOID(s.User()), v.printer(s, false)
 	v.readable(s, "rv", func(r *catalog.Relation) {
 		all := v.mayAny(user, r)
-		for _, c := range r.Visible() {
+		for _, c := range v.withDomains(r).Visible() {
 			if all || v.mayAnyColumn(user, r, int(c.Num)) {
 				emit(v.infoColumn(r, c, p))
 			}

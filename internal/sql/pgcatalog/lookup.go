@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/extension"
@@ -169,7 +168,7 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 	}
 	parts[len(parts)-1] = bare
 	if d, ok := l.view.cat.Domain(l.session.SearchPath(), parts); ok {
-		return binder.DomainArray(d.OID), true
+		return catalog.DomainArray(d.OID), true
 	}
 	r, err := l.view.cat.Resolve(l.session.SearchPath(), parts)
 	if oid, ok := absentTypes[bare]; ok && err != nil && !isArray && (len(parts) == 1 || parts[0] == "pg_catalog") {
@@ -178,10 +177,13 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 	if err != nil || r.RowType == 0 {
 		return 0, false
 	}
-	if isArray {
-		return r.RowType + 1, types.IsComposite(r.RowType)
+	switch {
+	case !isArray:
+		return r.RowType, true
+	case types.IsComposite(r.RowType):
+		return r.RowType + 1, true
 	}
-	return r.RowType, true
+	return catalog.DomainArray(r.RowType), true
 }
 
 // findFunction finds a function by its name, if there is one overload, or by its name and
@@ -321,9 +323,8 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 		}
 		return name, true
 	}
-	if element := binder.DomainElement(oid); element != 0 {
-		if _, ok := l.view.cat.DomainByOID(element); ok {
-			name, _ := l.typeName(element)
+	if element := catalog.DomainElement(oid); element != 0 {
+		if name, ok := l.typeName(element); ok && types.Lookup(element) == nil {
 			return name + "[]", true
 		}
 	}

@@ -112,7 +112,7 @@ func (f *frame) extend(t target, q *query) (done bool, err error) {
 	if err != nil {
 		return true, err
 	}
-	return true, f.set(t.decl, whole, types.T(v.typ.Type.OID))
+	return true, f.set(t.decl, whole, types.T(v.typ.Type.OID), 0)
 }
 
 // append adds values to an array of one dimension, after fitting them to its modifier.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -27,11 +26,17 @@ func (f *frame) convert(v types.Value, from, to types.Type) (types.Value, error)
 	case to.OID == types.RecordOID:
 		return v, errNotComposite()
 	}
+	var err error
 	ctx := f.in.host.Context()
 	if cast, ok := builtin.FindCast(from.OID, to.OID, 'a'); ok {
-		return cast.Apply(ctx, v, to, false)
+		v, err = cast.Apply(ctx, v, to, false)
+	} else {
+		v, err = ctx.Input(to, ctx.Output(from, v))
 	}
-	return ctx.Input(to, ctx.Output(from, v))
+	if err == nil && types.IsUserDefined(to.OID) {
+		err = f.checkParts(v, catalog.TypeRef{Type: to})
+	}
+	return v, err
 }
 
 func errNotComposite() error {
@@ -39,9 +44,9 @@ func errNotComposite() error {
 }
 
 // reshape converts values by position to the fields of a shape; missing ones are NULL.
-func (f *frame) reshape(values []types.Value, from []types.Type, to *shape) (types.Value, error) {
+func (f *frame) reshape(values []types.Value, from []types.Type, has []types.OID, to *shape) (types.Value, error) {
 	if slices.Equal(from, to.types) {
-		return f.checkedRecord(values, to)
+		return f.checkedRecord(values, has, to)
 	}
 	fields := make([]types.Value, len(to.types))
 	for i := range min(len(values), len(fields)) {
@@ -50,13 +55,13 @@ func (f *frame) reshape(values []types.Value, from []types.Type, to *shape) (typ
 			return types.Null, err
 		}
 	}
-	return f.checkedRecord(fields, to)
+	return f.checkedRecord(fields, has, to)
 }
 
 // checkedRecord returns a record after applying the rules of its fields' domains.
-func (f *frame) checkedRecord(fields []types.Value, s *shape) (types.Value, error) {
+func (f *frame) checkedRecord(fields []types.Value, has []types.OID, s *shape) (types.Value, error) {
 	for _, d := range s.domains {
-		if err := f.checkDomain(fields[d.field], catalog.TypeRef{Type: s.types[d.field], Domain: d.domain}); err != nil {
+		if err := f.checkDomain(fields[d.field], s.field(d.field), declaredAt(has, d.field)); err != nil {
 			return types.Null, err
 		}
 	}
@@ -64,28 +69,33 @@ func (f *frame) checkedRecord(fields []types.Value, s *shape) (types.Value, erro
 }
 
 // set stores a value in a whole variable.
-func (f *frame) set(d *declaration, value types.Value, typ types.Type) (err error) {
+func (f *frame) set(d *declaration, value types.Value, typ types.Type, has types.OID) (err error) {
 	v := &f.vars[d.index]
 	switch {
 	case value.IsNull() && d.notNull:
 		return types.Errorf("22004", "null value cannot be assigned to variable %q declared NOT NULL", d.name)
 	case value.IsNull():
 	case v.elements != nil:
-		value, err = f.asRows(value, typ, v.elements)
+		if value, err = f.asRows(value, typ, v.elements); err == nil && has != v.typ.Declared() {
+			err = f.checkParts(value, v.typ)
+		}
 	case !v.isRecord():
 		value, err = f.convert(value, typ, v.typ.Type)
 	case value.Kind() == types.KindText && v.hasRowType():
 		value, err = (&types.Composite{Names: v.shape.names, Types: v.shape.types}).Parse(value.AsText(), f.in.host.Context().Input)
+		if err == nil {
+			err = f.checkParts(value, v.typ)
+		}
 	case value.Kind() != types.KindRecord:
 		return errNotComposite()
 	case v.hasRowType():
-		value, err = f.reshape(value.AsRecord(), value.RecordTypes(), v.shape)
+		value, err = f.reshape(value.AsRecord(), value.RecordTypes(), v.shape.declaredIf(isRowOf(v.typ, typ, has)), v.shape)
 	default:
 		v.shape = shapeOfRecord(value)
 		value = v.shape.record(value.AsRecord())
 	}
 	if err == nil {
-		err = f.checkDomain(value, v.typ)
+		err = f.checkDomain(value, v.typ, has)
 	}
 	if err == nil {
 		err = f.store(v, value)
@@ -103,29 +113,6 @@ func (f *frame) asRows(v types.Value, typ types.Type, row *types.Composite) (_ t
 	return builtin.RowConversion(row).Eval(f.in.host.Context(), []types.Value{v})
 }
 
-// checkDomain applies the rules of a domain to a value of its base type.
-func (f *frame) checkDomain(v types.Value, t catalog.TypeRef) error {
-	if t.Domain == 0 {
-		return nil
-	}
-	d, ok := f.in.host.Catalog().DomainByOID(t.Domain)
-	if !ok {
-		return nil
-	}
-	text := "SELECT $1::" + sql.Name{d.Schema, d.Name}.String()
-	q := f.in.cached().domains[t.Domain]
-	if q == nil || q.parsed.Text != text {
-		parsed, err := sql.Parse(text)
-		if err != nil {
-			return err
-		}
-		q = &query{parsed: parsed[0], scope: positionalScope(1)}
-		f.in.cached().domains[t.Domain] = q
-	}
-	_, _, err := f.with([]variable{{value: v, typ: catalog.TypeRef{Type: t.Type}}}).value(q)
-	return err
-}
-
 // typeOf returns the present value of a target without its path, and its type.
 func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 	v := &f.vars[t.decl.index]
@@ -140,7 +127,7 @@ func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 }
 
 // assign stores a value in a target.
-func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) {
+func (f *frame) assign(t target, value types.Value, typ types.Type, has types.OID) (err error) {
 	if len(t.path) == 1 && t.field == "" && t.path[0].field == "" && !t.path[0].slice && f.vars[t.decl.index].editable() {
 		return f.assignElement(t.decl, t.path[0], value, typ)
 	}
@@ -149,13 +136,19 @@ func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) 
 		if err != nil {
 			return err
 		}
-		if value, err = f.replace(part{base, whole, f.vars[t.decl.index].elements}, t.path, part{value: value, typ: typ}); err != nil {
+		v := &f.vars[t.decl.index]
+		declared := v.typ
+		if t.field != "" {
+			declared = v.shape.field(slices.Index(v.shape.names, t.field))
+		}
+		with := part{value: value, typ: typ, declared: catalog.TypeRef{Domain: has}}
+		if value, err = f.replace(part{base, whole, v.elements, declared}, t.path, with); err != nil {
 			return err
 		}
-		typ = whole
+		typ, has = whole, catalog.DomainArray(catalog.DomainElement(declared.Declared())) // only the new element needs a check
 	}
 	if t.field == "" {
-		return f.set(t.decl, value, typ)
+		return f.set(t.decl, value, typ, has)
 	}
 	v := &f.vars[t.decl.index]
 	i, err := fieldIndex(t.decl, v, t.field)
@@ -170,8 +163,9 @@ func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) 
 		copy(fields, v.value.AsRecord())
 	}
 	fields[i] = value
-	if value, err = f.checkedRecord(fields, v.shape); err == nil {
-		err = f.checkDomain(value, v.typ)
+	value = v.shape.record(fields)
+	if err = f.checkDomain(fields[i], v.shape.field(i), has); err == nil {
+		err = f.checkDomain(value, v.typ, 0)
 	}
 	if err == nil {
 		err = f.store(v, value)
@@ -181,7 +175,8 @@ func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) 
 
 // assignRow stores a row in one record, or its columns in a list of targets. A nil row stands for NULLs.
 func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error) {
-	if row == nil {
+	found := row != nil
+	if !found {
 		row = make(types.Row, len(s.types))
 	}
 	if t := targets[0]; len(targets) == 1 && t.field == "" && f.vars[t.decl.index].isRecord() {
@@ -189,9 +184,9 @@ func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error)
 		if !v.hasRowType() {
 			v.shape = s
 		}
-		value, err := f.reshape(row, s.types, v.shape)
+		value, err := f.reshape(row, s.types, s.declared, v.shape)
 		if err == nil {
-			err = f.checkDomain(value, v.typ)
+			err = f.checkDomain(value, v.typ, 0)
 		}
 		if err == nil {
 			err = f.store(v, value)
@@ -203,7 +198,7 @@ func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error)
 		if i < len(row) {
 			value, typ = row[i], s.types[i]
 		}
-		if err := f.assign(t, value, typ); err != nil {
+		if err := f.assign(t, value, typ, declaredAt(s.declaredIf(found), i)); err != nil {
 			return err
 		}
 	}
@@ -222,13 +217,13 @@ func (f *frame) declare(d *declaration) error {
 		f.vars[d.index].value = types.Text(d.name)
 		return nil
 	case d.initial == nil:
-		return f.checkDomain(types.Null, v.typ)
+		return f.checkDomain(types.Null, v.typ, 0)
 	}
-	value, typ, err := f.value(d.initial)
+	value, typ, has, err := f.declaredValue(d.initial)
 	if err != nil {
 		return err
 	}
-	return f.set(d, value, typ)
+	return f.set(d, value, typ, has)
 }
 
 func (f *frame) resolve(t *typeSpec) (variable, error) {

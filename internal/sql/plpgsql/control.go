@@ -91,11 +91,11 @@ func (s *assignment) run(f *frame) (flow, error) {
 	if done, err := f.extend(s.target, s.value); done {
 		return flowNext, err
 	}
-	v, typ, err := f.value(s.value)
+	v, typ, has, err := f.declaredValue(s.value)
 	if err != nil {
 		return flowNext, err
 	}
-	return flowNext, f.assign(s.target, v, typ)
+	return flowNext, f.assign(s.target, v, typ, has)
 }
 
 // conditional is IF or CASE.
@@ -276,7 +276,7 @@ type arrayLoop struct {
 }
 
 func (s *arrayLoop) run(f *frame) (flow, error) {
-	v, typ, err := f.value(s.array)
+	v, typ, has, err := f.declaredValue(s.array)
 	switch {
 	case err != nil:
 		return flowNext, err
@@ -298,11 +298,11 @@ func (s *arrayLoop) run(f *frame) (flow, error) {
 		switch e := elems[0]; {
 		case s.slice > 0:
 			part := &types.Array{Elem: a.Elem, Dims: a.Dims[outer:], Lower: a.Lower[outer:], Elems: elems[:step]}
-			err = f.assign(s.targets[0], types.ArrayValue(part), typ)
+			err = f.assign(s.targets[0], types.ArrayValue(part), typ, catalog.DomainArray(catalog.DomainElement(has)))
 		case e.Kind() == types.KindRecord:
 			err = f.assignRow(s.targets, e.AsRecord(), shapeOfRecord(e))
 		default:
-			err = f.assign(s.targets[0], e, types.T(a.Elem))
+			err = f.assign(s.targets[0], e, types.T(a.Elem), catalog.DomainElement(has))
 		}
 		if err != nil {
 			return flowNext, err
@@ -325,6 +325,7 @@ type returnValue struct {
 func (s *returnValue) run(f *frame) (flow, error) {
 	var v types.Value
 	var typ types.Type
+	var has types.OID
 	var err error
 	switch {
 	case s.value == nil && s.next:
@@ -332,13 +333,14 @@ func (s *returnValue) run(f *frame) (flow, error) {
 	case s.value == nil:
 		return flowReturn, nil
 	case s.plain != nil:
-		v, typ = f.vars[s.plain.index].read(), f.vars[s.plain.index].typ.Type
+		plain := &f.vars[s.plain.index]
+		v, typ, has = plain.read(), plain.typ.Type, plain.typ.Declared()
 	default:
-		if v, typ, err = f.value(s.value); err != nil {
+		if v, typ, has, err = f.declaredValue(s.value); err != nil {
 			return flowNext, err
 		}
 	}
-	if v, err = f.asResult(v, typ); err != nil {
+	if v, err = f.asResult(v, typ, has); err != nil {
 		return flowNext, err
 	}
 	if s.next {

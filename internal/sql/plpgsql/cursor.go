@@ -32,7 +32,7 @@ func (s *openCursor) run(f *frame) (flow, error) {
 		d := s.cursor.cursor.params[i]
 		v, typ, err := f.value(q)
 		if err == nil {
-			err = cmp.Or(f.declare(d), f.set(d, v, typ))
+			err = cmp.Or(f.declare(d), f.set(d, v, typ, 0))
 		}
 		if err != nil {
 			return flowNext, err

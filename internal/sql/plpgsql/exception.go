@@ -234,7 +234,7 @@ func (s *diagnostics) run(f *frame) (flow, error) {
 		default:
 			v = types.Text(*errorFields(types.AsError(Unmask(f.handling)))[stackedItems[item]])
 		}
-		if err := f.assign(s.targets[i], v, types.T(typ)); err != nil {
+		if err := f.assign(s.targets[i], v, types.T(typ), 0); err != nil {
 			return flowNext, err
 		}
 	}

@@ -127,12 +127,13 @@ func (f *frame) pass(args []types.Value) error {
 			continue
 		}
 		if r.Params[i].Input() {
-			v := &f.vars[d.index]
-			v.typ.Domain = r.Params[i].Domain // an argument that gives a polymorphic parameter its domain is not checked again
-			if err := f.set(d, args[0], r.Types[i].Type); err != nil {
+			has := r.Types[i].Declared() // the call has converted the argument, except to a domain or a row type that the routine names
+			if has == r.Params[i].Domain || has == r.Params[i].Row {
+				has = 0
+			}
+			if err := f.set(d, args[0], r.Types[i].Type, has); err != nil {
 				return err
 			}
-			v.typ.Domain = r.Types[i].Domain
 		}
 		args = args[1:]
 	}
@@ -183,29 +184,43 @@ func (f *frame) resultShape() *shape {
 }
 
 // asResult converts a value to the routine's result type.
-func (f *frame) asResult(v types.Value, typ types.Type) (types.Value, error) {
+func (f *frame) asResult(v types.Value, typ types.Type, has types.OID) (types.Value, error) {
 	r := f.routine
 	switch {
 	case f.firing == nil && !types.IsRow(r.Returns.Type.OID):
 		v, err := f.convert(v, typ, r.Returns.Type)
-		if err != nil || v.IsNull() && r.Result.Domain == 0 { // a polymorphic function may hand on the NULL of an outer join
+		if err == nil && r.Returns.Row != 0 && !v.IsNull() {
+			v, err = f.asCheckedRows(v, r.Returns, has)
+		}
+		if err != nil {
 			return v, err
 		}
-		return v, f.checkDomain(v, r.Returns)
+		return v, f.checkDomain(v, r.Returns, has)
 	case v.IsNull():
-		return v, nil
+		return v, f.checkDomain(v, r.Returns, has)
 	case v.Kind() != types.KindRecord:
 		return v, types.Errorf("42804", "cannot return non-composite value from function returning composite type")
+	}
+	if r.Columns == nil {
+		return v, nil
+	}
+	return f.recordAsResult(v, has, f.resultShape().declaredIf(isRowOf(r.Returns, typ, has)))
+}
+
+// recordAsResult converts a record to the routine's result type. fields are the declared types of its fields.
+func (f *frame) recordAsResult(v types.Value, has types.OID, fields []types.OID) (types.Value, error) {
+	r := f.routine
+	switch {
 	case r.Columns == nil:
 		return v, nil
 	case len(v.AsRecord()) != len(r.Columns):
 		return v, errColumnCount("returned record type does not match expected record type", len(v.AsRecord()), len(r.Columns))
 	}
-	v, err := f.reshape(v.AsRecord(), v.RecordTypes(), f.resultShape())
+	v, err := f.reshape(v.AsRecord(), v.RecordTypes(), fields, f.resultShape())
 	if err != nil {
 		return v, err
 	}
-	return v, f.checkDomain(v, r.Returns)
+	return v, f.checkDomain(v, r.Returns, has)
 }
 
 func errColumnCount(message string, got, want int) error {
@@ -217,9 +232,9 @@ func errColumnCount(message string, got, want int) error {
 func (f *frame) rowAsResult(row types.Row, s *shape) (types.Value, error) {
 	r := f.routine
 	if !types.IsRow(r.Returns.Type.OID) || len(row) == 1 && types.IsRow(s.types[0].OID) && (len(r.Columns) != 1 || r.Columns[0].Type.OID != s.types[0].OID) {
-		return f.asResult(row[0], s.types[0])
+		return f.asResult(row[0], s.types[0], declaredAt(s.declared, 0))
 	}
-	v, err := f.asResult(s.record(row), r.Returns.Type)
+	v, err := f.recordAsResult(s.record(row), 0, s.declared)
 	if err != nil {
 		return v, err
 	}
@@ -227,13 +242,10 @@ func (f *frame) rowAsResult(row types.Row, s *shape) (types.Value, error) {
 }
 
 // checkOutputs holds the fields of a result to the domains of the output parameters, unless the query's columns have those.
-// It lets NULL pass, which may come from an outer join.
 func (f *frame) checkOutputs(fields []types.Value, query *shape) error {
 	for i, domain := range f.routine.OutputDomains {
-		if domain == 0 || fields[i].IsNull() || i < len(query.declared) && query.declared[i] == domain {
-			continue
-		}
-		if err := f.checkDomain(fields[i], catalog.TypeRef{Type: f.routine.Columns[i].Type, Domain: domain}); err != nil {
+		output := catalog.TypeRef{Type: f.routine.Columns[i].Type, Domain: domain}
+		if err := f.checkDomain(fields[i], output, declaredAt(query.declared, i)); err != nil {
 			return err
 		}
 	}

@@ -78,6 +78,8 @@ type Query interface {
 type Expression interface {
 	Query
 	Value(ctx context.Context) (types.Value, types.Type, error)
+	// Declared returns the declared type of the value, as package catalog defines it.
+	Declared() types.OID
 }
 
 // Result is the outcome of a statement.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,6 +27,8 @@ type part struct {
 	value types.Value
 	typ   types.Type
 	row   *types.Composite // of a table's row, or of an array of them
+
+	declared catalog.TypeRef
 }
 
 // path reads the fields and subscripts that follow a variable.
@@ -54,7 +57,7 @@ func (p *parser) path() (path []step) {
 // replace returns base with another value at the end of a path.
 func (f *frame) replace(base part, path []step, with part) (_ types.Value, err error) {
 	if len(path) == 0 {
-		return f.convert(with.value, with.typ, base.typ)
+		return f.convertPart(with, base)
 	}
 	name := path[0].field
 	if name == "" {
@@ -70,8 +73,27 @@ func (f *frame) replace(base part, path []step, with part) (_ types.Value, err e
 	}
 	fields := make([]types.Value, len(row.Types))
 	copy(fields, base.value.AsRecord())
-	fields[i], err = f.replace(part{value: fields[i], typ: row.Types[i]}, path[1:], with)
+	inner := part{value: fields[i], typ: row.Types[i]}
+	if columns := f.in.host.Catalog().RowColumns(base.declared); i < len(columns) {
+		inner.declared = columns[i].TypeRef()
+	}
+	fields[i], err = f.replace(inner, path[1:], with)
 	return row.Value(fields), err
+}
+
+// convertPart converts a value to the part that it replaces, and applies the domains of that.
+func (f *frame) convertPart(with, old part) (types.Value, error) {
+	v, err := f.convert(with.value, with.typ, old.typ)
+	has := with.declared.Domain
+	if err == nil && old.row != nil && !v.IsNull() && has != old.declared.Declared() {
+		if v, err = builtin.RowConversion(old.row).Eval(f.in.host.Context(), []types.Value{v}); err == nil {
+			err = f.checkParts(v, old.declared)
+		}
+	}
+	if err != nil {
+		return v, err
+	}
+	return v, f.checkDomain(v, old.declared, has)
 }
 
 func (f *frame) replaceElement(base part, path []step, with part) (types.Value, error) {
@@ -89,7 +111,9 @@ func (f *frame) replaceElement(base part, path []step, with part) (types.Value, 
 	case place.Elem == 0:
 		return types.Null, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting", oid.Name())
 	case !s.slice:
-		inner = part{element(base.value, bounds), types.Type{OID: place.Elem, Mod: base.typ.Mod}, base.row}
+		inner = part{element(base.value, bounds), types.Type{OID: place.Elem, Mod: base.typ.Mod}, base.row, base.declared.Element()}
+	case catalog.DomainElement(base.declared.Declared()) != 0:
+		inner.row, inner.declared = base.row, base.declared
 	}
 	value, err := f.replace(inner, path[1:], with)
 	if err != nil {

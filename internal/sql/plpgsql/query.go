@@ -112,30 +112,37 @@ func (f *frame) eachRow(res *Result, visit func(types.Row) error) error {
 
 // value evaluates an expression.
 func (f *frame) value(q *query) (types.Value, types.Type, error) {
+	v, typ, _, err := f.declaredValue(q)
+	return v, typ, err
+}
+
+// declaredValue is value, and also returns the declared type.
+func (f *frame) declaredValue(q *query) (v types.Value, typ types.Type, has types.OID, err error) {
 	p, err := f.plan(q)
 	if err != nil {
-		return types.Null, types.Type{}, err
+		return types.Null, typ, 0, err
 	}
 	if e, ok := p.Query.(Expression); ok {
 		defer p.bind(p.bind(f))
-		return e.Value(f.ctx)
+		v, typ, err = e.Value(f.ctx)
+		return v, typ, e.Declared(), err
 	}
 	res, err := f.runQuery(q, 2)
 	if err != nil {
-		return types.Null, types.Type{}, err
+		return types.Null, typ, 0, err
 	}
 	defer res.close()
 	switch {
 	case len(res.Columns) != 1:
-		return types.Null, types.Type{}, types.Errorf("42601", "query returned %d columns", len(res.Columns))
+		return types.Null, typ, 0, types.Errorf("42601", "query returned %d columns", len(res.Columns))
 	case res.Count > 1:
-		return types.Null, types.Type{}, types.Errorf("21000", "query returned more than one row")
+		return types.Null, typ, 0, types.Errorf("21000", "query returned more than one row")
 	}
 	row, err := res.first()
 	if row == nil {
-		return types.Null, res.Columns[0].Type, err
+		return types.Null, res.Columns[0].Type, res.Columns[0].Domain, err
 	}
-	return row[0], res.Columns[0].Type, nil
+	return row[0], res.Columns[0].Type, res.Columns[0].Domain, nil
 }
 
 // valueAs evaluates an expression and converts it.
@@ -310,7 +317,7 @@ func (f *frame) storeOutputs(call *sql.Call, names *scope, res *Result) error {
 		if t.decl == nil || t.decl.constant {
 			return types.Errorf("42601", "procedure parameter %q is an output parameter but corresponding argument is not writable", res.Columns[i].Name)
 		}
-		if err := f.assign(t, row[i], res.Columns[i].Type); err != nil {
+		if err := f.assign(t, row[i], res.Columns[i].Type, res.Columns[i].Domain); err != nil {
 			return err
 		}
 	}

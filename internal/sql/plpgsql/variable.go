@@ -174,6 +174,7 @@ type Bindings struct {
 	slots  []slot
 	guards []guard
 	stored bool
+	exact  bool // see AsksForTypes
 	// callCollation is catalog.Routine.Collation of the calls that the statement is planned for.
 	callCollation string
 	cat           *catalog.Catalog // of a body that is only bound: its frame has no interpreter
@@ -192,9 +193,9 @@ const (
 
 // guard is the type that a variable had when the statement was planned.
 type guard struct {
-	variable    int
-	typ, domain types.OID
-	shape       *shape
+	variable         int
+	typ, domain, row types.OID
+	shape            *shape
 }
 
 // Variable returns what a name means, or nil.
@@ -216,10 +217,11 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 		return &found, nil
 	case v.shape == nil:
 		return &builtin.Variable{
-			Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements, Collation: b.collation(d, v), Domain: v.typ.Domain,
+			Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements, Collation: b.collation(d, v),
+			Domain: v.typ.Declared(),
 		}, nil
 	}
-	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true, Table: v.typ.Row}
+	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true, Domain: v.typ.Declared()}
 	for i := range v.shape.names {
 		row.Fields = append(row.Fields, v.shape.variable(i, b.param(d.index, i)))
 	}
@@ -279,6 +281,9 @@ func (b *Bindings) Table(name string) *builtin.Variable {
 // it was defined.
 func (b *Bindings) Stored() bool { return b.stored }
 
+// AsksForTypes keeps the plan from serving the rows of other relations with the same columns.
+func (b *Bindings) AsksForTypes() { b.exact = true }
+
 // CallCollation returns the collation of the variables that have none of their own.
 func (b *Bindings) CallCollation() string { return b.callCollation }
 
@@ -312,7 +317,7 @@ func (b *Bindings) Borrow() []types.Value {
 func (b *Bindings) use(index int) *variable {
 	v := &b.frame.vars[index]
 	if !slices.ContainsFunc(b.guards, func(g guard) bool { return g.variable == index }) {
-		b.guards = append(b.guards, guard{index, v.typ.Type.OID, v.typ.Domain, v.shape})
+		b.guards = append(b.guards, guard{index, v.typ.Type.OID, v.typ.Domain, v.typ.Row, v.shape})
 	}
 	return v
 }
@@ -329,7 +334,8 @@ func (b *Bindings) param(variable, field int) int {
 // fits reports whether the variables of a frame have the types that the statement was planned for.
 func (b *Bindings) fits(f *frame) bool {
 	for _, g := range b.guards {
-		if v := &f.vars[g.variable]; v.typ.Type.OID != g.typ || v.typ.Domain != g.domain || !v.shape.equal(g.shape) {
+		v := &f.vars[g.variable]
+		if v.typ.Type.OID != g.typ || v.typ.Domain != g.domain || b.exact && v.typ.Row != g.row || !v.shape.equal(g.shape) {
 			return false
 		}
 	}

@@ -33,9 +33,8 @@ SELECT DISTINCT kind, pg_typeof(amounts) FROM described;
 CREATE TABLE copied AS SELECT same(amount) AS a, (ARRAY[amount])[1] AS b, u FROM stock, unnest(ARRAY[amount]) u;
 SELECT DISTINCT pg_typeof(a), pg_typeof(b), pg_typeof(u) FROM copied;
 INSERT INTO copied (a) VALUES (0);
-CREATE TABLE gathered AS SELECT array_agg(amount ORDER BY id) AS amounts FROM stock;
+CREATE TABLE gathered AS SELECT array_agg(amount ORDER BY id)::int[] AS amounts FROM stock;
 SELECT amounts::text FROM gathered;
---@ differs: a column cannot be an array of a domain
 SELECT pg_typeof(amounts) FROM gathered;
 CREATE INDEX stock_kinds ON stock (kinds(amount));
 SET enable_seqscan = off;

@@ -19,8 +19,11 @@ SELECT pg_typeof(a), pg_typeof(b), pg_typeof(n) FROM stock, paired(amount);
 SELECT pg_typeof((paired(amount)).a) FROM stock;
 SELECT pg_typeof(amount) FROM (SELECT (listed()).*) s;
 SELECT pg_typeof(amount) FROM stocked();
-CREATE TABLE copied AS SELECT * FROM listed();
+--@ differs: a NULL cannot be stored in a NOT NULL domain
+CREATE TABLE with_null AS SELECT * FROM listed();
+CREATE TABLE copied AS SELECT * FROM listed() WHERE name IS NOT NULL;
 INSERT INTO copied VALUES (-1, 'x');
+INSERT INTO copied VALUES (1, NULL);
 -- The columns of a function's result are checked.
 CREATE FUNCTION shifted(n int) RETURNS TABLE (amount positive, id int) LANGUAGE sql STABLE AS $$ SELECT amount + n, id FROM stock $$;
 CREATE FUNCTION negated(x anyelement, OUT a anyelement, OUT b int) LANGUAGE sql AS $$ SELECT -x, 2 $$;

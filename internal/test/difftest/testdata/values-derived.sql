@@ -53,10 +53,13 @@ RESET TimeZone;
 CREATE FUNCTION author(int) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT current_user::text';
 CREATE TABLE signed (id int PRIMARY KEY, who text GENERATED ALWAYS AS (author(id)) STORED);
 
--- A copy takes the NULLs that a query makes for a domain that has none.
+-- PostgreSQL's copy takes the NULLs that a query makes for a domain that has none.
 CREATE DOMAIN required AS int NOT NULL;
 CREATE TABLE demand (id int PRIMARY KEY, n required);
 INSERT INTO demand VALUES (1, 1);
+--@ differs: a NULL cannot be stored in a NOT NULL domain
 CREATE TABLE by_subquery AS SELECT (SELECT n FROM demand WHERE id = 2);
+--@ differs: a NULL cannot be stored in a NOT NULL domain
 CREATE TABLE by_join AS SELECT n, coalesce(n, n) FROM (VALUES (2)) v (id) LEFT JOIN demand USING (id);
+--@ differs: a NULL cannot be stored in a NOT NULL domain
 CREATE TABLE by_rollup AS SELECT n FROM demand GROUP BY ROLLUP (n);
