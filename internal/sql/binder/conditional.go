@@ -14,7 +14,11 @@ func (k *block) unified(list []sql.Expr, context string) ([]ir.Expr, types.Type,
 	if err != nil {
 		return nil, types.Type{}, err
 	}
-	return k.unify(args, context)
+	args, typ, err := k.unify(args, context)
+	if err != nil {
+		return nil, typ, err
+	}
+	return args, typ, domainFinder{k}.checkAlternatives(list, args)
 }
 
 // unify brings expressions to their common type (PostgreSQL: UNION, CASE and related

@@ -165,6 +165,20 @@ func (f domainFinder) checkedOperand(x ir.Expr, written sql.Expr, other ir.Expr)
 	return f.checkedLiteral(x, types.T(other.Type().OID), catalog.DomainArray(catalog.DomainElement(f.of(written))))
 }
 
+// checkAlternatives checks the untyped literals among unified expressions, if the others are arrays of a domain.
+func (f domainFinder) checkAlternatives(written []sql.Expr, bound []ir.Expr) (err error) {
+	if !f.k.b.env.Catalog.HasDomains() || len(bound) == 0 || !types.IsArray(bound[0].Type().OID) {
+		return nil
+	}
+	declared := f.unlessDomain(f.common(written))
+	for i := 0; i < len(written) && err == nil; i++ {
+		if lit, ok := written[i].(*sql.Literal); ok && lit.Kind == 's' && lit.Text != "{}" {
+			bound[i], err = f.checkedLiteral(bound[i], bound[i].Type(), declared)
+		}
+	}
+	return err
+}
+
 // apply gives the polymorphic parameters and the result of an instantiated routine their declared types, if it can tell them
 // from the base types. It is then not inlined, nor sent in a fragment to shards, which would see only those.
 // To keep an index on its calls usable, it goes without the domains' checks, which the index's rows have passed.

@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -74,6 +75,8 @@ func (k aggregateBinder) resolve(f *sql.FuncCall, args []ir.Expr) (*builtin.Aggr
 		return nil, nil, err
 	}
 	k.b.env.Meanings.resolve(f, call, args)
+	finder := domainFinder{k.block}
+	finder.note(f, cmp.Or(def.Result.Declared(), finder.polymorphic(call, k.written(f), args).of(def.Result.Type.OID)))
 	if args, err = routineArgs(k.block, call, args); err != nil {
 		return nil, nil, err
 	}

@@ -128,6 +128,9 @@ func (k *block) windowFunction(f *sql.FuncCall, call *ir.WindowCall) error {
 	if err != nil {
 		return err
 	}
+	if err := (domainFinder{k}).passToBuiltin(f, found, args); err != nil {
+		return err
+	}
 	if call.Args, err = k.callArgs(found, args); err != nil {
 		return err
 	}

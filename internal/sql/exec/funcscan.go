@@ -55,12 +55,12 @@ func (s *setFunc) rows(env *Env, row types.Row) (next nextRow, stop func(), err 
 	if err != nil || s.call.Fn.Strict && hasNull(args) {
 		return pull(func(func(types.Row, error) bool) {}, err)
 	}
-	if s.routine != nil && s.routine.routine.Verifies != nil {
-		return s.verifiedRows(env, args)
-	}
-	if s.routine != nil {
+	if s.routine.interprets() {
 		next, stop = s.routine.rows(env, args)
 		return next, stop, nil
+	}
+	if s.routine != nil {
+		return s.verifiedRows(env, args)
 	}
 	return pull(s.call.Fn.EvalSet(env.Builtin, args))
 }
@@ -189,7 +189,7 @@ func (env *Env) openProjectSet(n *ir.ProjectSet) (Rows, error) {
 		if funcs[i], err = env.setFunc(f, 1); err != nil {
 			return nil, err
 		}
-		funcs[i].packs = len(funcs[i].typs) == 1 && funcs[i].routine == nil
+		funcs[i].packs = len(funcs[i].typs) == 1 && !funcs[i].routine.interprets()
 	}
 	in, err := env.open(n.Input)
 	if err != nil {

@@ -42,6 +42,9 @@ func (s *setFunc) verifiedRows(env *Env, args []types.Value) (nextRow, func(), e
 	return pull(rows, nil)
 }
 
+// interprets reports whether the interpreter computes the result, and does not only verify it. v may be nil.
+func (v *invoker) interprets() bool { return v != nil && v.routine.Verifies == nil }
+
 func (v *invoker) verify(env *Env, args []types.Value, result types.Value) error {
 	return v.with(env, func(ctx context.Context, in *plpgsql.Interpreter) error {
 		return in.Verify(ctx, v.routine, args, result)

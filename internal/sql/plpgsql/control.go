@@ -324,8 +324,6 @@ type returnValue struct {
 
 func (s *returnValue) run(f *frame) (flow, error) {
 	var v types.Value
-	var typ types.Type
-	var has types.OID
 	var err error
 	switch {
 	case s.value == nil && s.next:
@@ -333,14 +331,11 @@ func (s *returnValue) run(f *frame) (flow, error) {
 	case s.value == nil:
 		return flowReturn, nil
 	case s.plain != nil:
-		plain := &f.vars[s.plain.index]
-		v, typ, has = plain.read(), plain.typ.Type, plain.typ.Declared()
+		v, err = f.variableAsResult(&f.vars[s.plain.index])
 	default:
-		if v, typ, has, err = f.declaredValue(s.value); err != nil {
-			return flowNext, err
-		}
+		v, err = f.valueAsResult(s.value)
 	}
-	if v, err = f.asResult(v, typ, has); err != nil {
+	if err != nil {
 		return flowNext, err
 	}
 	if s.next {

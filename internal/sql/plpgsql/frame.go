@@ -183,6 +183,23 @@ func (f *frame) resultShape() *shape {
 	return f.columns
 }
 
+// valueAsResult evaluates an expression and converts it to the routine's result type.
+func (f *frame) valueAsResult(q *query) (types.Value, error) {
+	v, typ, has, err := f.declaredValue(q)
+	if err != nil {
+		return v, err
+	}
+	return f.asResult(v, typ, has)
+}
+
+// variableAsResult converts a variable to the routine's result type. The fields of a record keep their domains.
+func (f *frame) variableAsResult(v *variable) (types.Value, error) {
+	if v.shape != nil && !v.value.IsNull() && f.routine.Columns != nil && types.IsRow(f.routine.Returns.Type.OID) {
+		return f.recordAsResult(v.read(), v.typ.Declared(), v.shape.declared)
+	}
+	return f.asResult(v.read(), v.typ.Type, v.typ.Declared())
+}
+
 // asResult converts a value to the routine's result type.
 func (f *frame) asResult(v types.Value, typ types.Type, has types.OID) (types.Value, error) {
 	r := f.routine
@@ -220,6 +237,9 @@ func (f *frame) recordAsResult(v types.Value, has types.OID, fields []types.OID)
 	if err != nil {
 		return v, err
 	}
+	if err := f.checkOutputs(v.AsRecord(), fields); err != nil {
+		return v, err
+	}
 	return v, f.checkDomain(v, r.Returns, has)
 }
 
@@ -234,18 +254,14 @@ func (f *frame) rowAsResult(row types.Row, s *shape) (types.Value, error) {
 	if !types.IsRow(r.Returns.Type.OID) || len(row) == 1 && types.IsRow(s.types[0].OID) && (len(r.Columns) != 1 || r.Columns[0].Type.OID != s.types[0].OID) {
 		return f.asResult(row[0], s.types[0], declaredAt(s.declared, 0))
 	}
-	v, err := f.recordAsResult(s.record(row), 0, s.declared)
-	if err != nil {
-		return v, err
-	}
-	return v, f.checkOutputs(v.AsRecord(), s)
+	return f.recordAsResult(s.record(row), 0, s.declared)
 }
 
-// checkOutputs holds the fields of a result to the domains of the output parameters, unless the query's columns have those.
-func (f *frame) checkOutputs(fields []types.Value, query *shape) error {
+// checkOutputs holds the fields of a result to the domains of the output parameters.
+func (f *frame) checkOutputs(fields []types.Value, has []types.OID) error {
 	for i, domain := range f.routine.OutputDomains {
 		output := catalog.TypeRef{Type: f.routine.Columns[i].Type, Domain: domain}
-		if err := f.checkDomain(fields[i], output, declaredAt(query.declared, i)); err != nil {
+		if err := f.checkDomain(fields[i], output, declaredAt(has, i)); err != nil {
 			return err
 		}
 	}

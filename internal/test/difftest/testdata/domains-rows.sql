@@ -66,6 +66,9 @@ SELECT populate_record(NULL::stock, 'amount=>1, name=>a')::text, (s #= 'amount=>
 SELECT populate_record(NULL::stock, 'amount=>0, name=>a')::text;
 SELECT populate_record(NULL::stock, 'amount=>1')::text;
 SELECT (s #= 'amount=>0')::text FROM stock s;
+CREATE TABLE single (n positive);
+SELECT jsonb_populate_recordset(NULL::single, '[{"n": 1}]')::text;
+SELECT * FROM jsonb_populate_record(NULL::single, '{"n": 1}'), CAST('(2)' AS single) x, unnest('{"(1,a)"}'::item[]) i;
 -- Arguments and variables.
 CREATE FUNCTION first_id(s stock[]) RETURNS int LANGUAGE sql AS $$ SELECT (s[1]).id $$;
 CREATE FUNCTION id_of(s stock) RETURNS int LANGUAGE sql AS $$ SELECT s.id $$;
