@@ -93,7 +93,7 @@ func (f domainFinder) noteColumn(e *sql.ColumnRef, c *scopeCol) {
 	if _, outer := c.expr.(*ir.Outer); outer || c.row != nil {
 		f.note(e, f.ofColumn(c.from))
 	}
-	if c.row == nil || c.name != c.from.Name || !b.env.Catalog.HasDomains() { // a variable has no source
+	if len(c.row) == 0 || c.row[0].from.Type.OID == 0 || !b.env.Catalog.HasDomains() { // a variable's fields have no source
 		return
 	}
 	if b.wholeRows == nil {

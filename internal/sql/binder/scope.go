@@ -171,7 +171,7 @@ func (t *scopeTable) rowCols() []scopeCol { return append(starCols(t.cols), t.la
 
 // row is the whole row as a column, which asks for all of them.
 func (t *scopeTable) row() *scopeCol {
-	from := ir.Col{Name: t.name, Domain: t.declared}
+	from := ir.Col{Domain: t.declared}
 	if t.rel != nil {
 		from.Domain = t.rel.OID
 	} else if t.scalar {
