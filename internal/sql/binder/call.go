@@ -101,10 +101,8 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if !system {
 		return nil, noFunction(f.Name, args)
 	}
-	if name == "pg_typeof" && len(f.Args) == 1 && len(args) == 1 {
-		if x, err := (domainFinder{k}).typeOf(f.Args[0]); x != nil || err != nil {
-			return x, err
-		}
+	if x, err := (domainFinder{k}).typeOf(name, f.Args); x != nil || err != nil {
+		return x, err
 	}
 	padder{k}.arguments(name, args)
 	call, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})

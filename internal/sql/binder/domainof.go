@@ -102,9 +102,12 @@ func (f domainFinder) noteColumn(e *sql.ColumnRef, c *scopeCol) {
 	b.wholeRows[e] = c.row
 }
 
-// typeOf binds pg_typeof of an expression that has a declared type. It returns nil for any other.
-func (f domainFinder) typeOf(e sql.Expr) (ir.Expr, error) {
-	declared := f.of(e)
+// typeOf binds pg_typeof of an expression that has a declared type. It returns nil for any other call.
+func (f domainFinder) typeOf(function string, args []sql.Expr) (ir.Expr, error) {
+	if function != "pg_typeof" || len(args) != 1 {
+		return nil, nil
+	}
+	declared := f.of(args[0])
 	if declared == 0 {
 		return nil, nil
 	}
