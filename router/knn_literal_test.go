@@ -84,6 +84,27 @@ func TestVectorLiteralsStayHidden(t *testing.T) {
 	}
 }
 
+// TestLiftedStringsKeepTheirMeaning holds that a string in a search is compared as its column's type requires.
+func TestLiftedStringsKeepTheirMeaning(t *testing.T) {
+	c := newLiteralWorld(t)
+	c.must("CREATE EXTENSION citext; UPDATE v SET s = CASE id WHEN 1 THEN 'Acme' WHEN 2 THEN 'acme' END")
+	text := "SELECT id FROM v WHERE s = 'Acme' ORDER BY e <-> '" + vectorText(1) + "' LIMIT 5"
+	if err := c.s.Parse(t.Context(), "near", text, nil); err != nil {
+		t.Fatal(err)
+	}
+	c.must("ALTER TABLE v ALTER s TYPE varchar(9)")
+	if got := c.must("EXECUTE near"); got != "1\n" {
+		t.Errorf("as varchar: got %s", got)
+	}
+	c.must("ALTER TABLE v ALTER s TYPE citext")
+	if got := c.run("EXECUTE near"); !strings.Contains(got, "cached plan must not change") {
+		t.Errorf("the prepared statement returns %s, and should be prepared again", got)
+	}
+	if got := c.must(text); got != "1\n2\n" {
+		t.Errorf("as citext: got %s", got)
+	}
+}
+
 // TestVectorLiteralsSharePlans counts allocations, of which parsing and planning would make several times as many.
 func TestVectorLiteralsSharePlans(t *testing.T) {
 	c := newLiteralWorld(t)

@@ -62,27 +62,49 @@ func planLifted(p statementPlanner, sent string, l *sqltext.Lifted, declared []t
 	if err != nil || len(q.ParamTypes) != l.First-1+len(l.Literals) {
 		return nil, nil
 	}
+	if q.Volatile && l.HasStrings() { // its parameters would reach no partial index
+		return nil, nil
+	}
+	st.declared, st.params, st.columns = slices.Clone(q.ParamTypes), q.ParamTypes[:l.First-1], queryColumns(q)
 	for i, literal := range l.Literals {
 		v, ok := liftedValue(p.inputContext(), literal, q.ParamTypes[l.First-1+i])
 		if !ok || literal.Array && slices.ContainsFunc(q.Columns, isNamedByCast) {
 			return nil, nil
 		}
 		st.lifted.values = append(st.lifted.values, v)
+		if literal.Compared { // a later plan infers its type again: see outlivesType
+			st.declared[l.First-1+i] = 0
+		}
 	}
-	st.declared, st.params, st.columns = q.ParamTypes, q.ParamTypes[:l.First-1], queryColumns(q)
 	return st, nil
 }
+
+// outlivesType reports whether a new plan of a statement takes one of its lifted strings for something else than text, as
+// after the column that it is compared with has become citext.
+func (st *prepared) outlivesType(q *plan.Query) bool {
+	if st.lifted == nil {
+		return false
+	}
+	for i := st.lifted.first - 1; i < len(st.declared); i++ {
+		if st.declared[i] == 0 && !isPlainText(q.ParamTypes[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func isPlainText(typ types.OID) bool { return typ == types.TextOID || typ == types.VarcharOID }
 
 // isNamedByCast reports whether a column may have the name of a parameter's type. ARRAY[…] would be "array".
 func isNamedByCast(c plan.ResultColumn) bool {
 	return c.Table == 0 && (c.Name == "vector" || c.Name == "halfvec")
 }
 
-// liftedValue reads a literal, if its parameter has a type whose values depend on neither the time nor the catalog.
+// liftedValue reads a literal, if its parameter is a vector or, for a string, plain text.
 func liftedValue(input *builtin.Context, literal sqltext.Literal, typ types.OID) (types.Value, bool) {
 	fits := typ == types.VectorOID || typ == types.HalfvecOID
 	if literal.Compared {
-		fits = typ == types.TextOID || typ == types.VarcharOID || typ == types.UUIDOID
+		fits = isPlainText(typ)
 	}
 	if !fits {
 		return types.Null, false

@@ -170,7 +170,7 @@ func (s *Session) planned(st *prepared) (*plan.Query, error) {
 			s.keep(entry)
 		}
 	}
-	if st.fixed && !sameColumns(st.columns, queryColumns(entry.query)) {
+	if st.fixed && !sameColumns(st.columns, queryColumns(entry.query)) || st.outlivesType(entry.query) {
 		changed := types.Errorf("0A000", "cached plan must not change result type")
 		changed.Routine = "RevalidateCachedQuery" // asyncpg and JDBC prepare again when they read it
 		return nil, changed
