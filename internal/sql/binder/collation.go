@@ -64,6 +64,7 @@ type collations struct {
 	noted      map[ir.Expr]derivation // the expressions whose collation does not follow from their arguments
 	rows       map[ir.Expr][]ir.Col   // the fields of the rows that do not tell their collations
 	inferring  bool                   // what is bound only names an index, as the target of ON CONFLICT does
+	watched    []ir.Expr              // the orderings whose cubes are watched
 	linguistic bool                   // something may not be ordered by its bytes, or fold only ASCII; until then nothing is derived
 }
 

@@ -28,12 +28,21 @@ func holdsType(t types.Type, scalars ...types.OID) bool {
 
 // keyCall calls a function that makes the keys of a value. The cubes of a client's statement are watched, because their keys
 // can contradict their operators. Those of an index or another stored expression belong to no statement.
-func (c collator) keyCall(name string, x ir.Expr, rest ...ir.Expr) (ir.Expr, error) {
+// Keys that are compared with each other share their ordering.
+func (c collator) keyCall(name string, x, ordering ir.Expr, rest ...ir.Expr) (ir.Expr, error) {
 	ofStatement := c.b.env.Role != 0 && !c.b.overRow && !c.b.collations.inferring && (!c.b.env.Kept || c.b.viewed > 0)
 	if t := x.Type(); ofStatement && (holdsType(t, types.CubeOID) || holdsCubeField(c.origin(x))) {
-		x = &ir.Call{Fn: builtin.WatchedCubes(t.OID), Args: []ir.Expr{x}, Typ: t}
+		x = &ir.Call{Fn: builtin.WatchedCubes(t.OID, c.b.collations.siteOf(ordering)), Args: []ir.Expr{x}, Typ: t}
 	}
-	return c.callNamed(name, append([]ir.Expr{x}, rest...)...)
+	return c.callNamed(name, append([]ir.Expr{x, ordering}, rest...)...)
+}
+
+// siteOf numbers the orderings of a statement.
+func (c *collations) siteOf(ordering ir.Expr) int {
+	if !slices.Contains(c.watched, ordering) {
+		c.watched = append(c.watched, ordering)
+	}
+	return slices.Index(c.watched, ordering)
 }
 
 func holdsCubeField(fields []ir.Col) bool {

@@ -40,7 +40,7 @@ type Context struct {
 	Reserve func(bytes int64) error
 
 	io    *types.Settings
-	cubes *cubeWatch
+	cubes map[int]*cubeWatch // see WatchedCubes
 }
 
 // IO gives the settings that reading and printing values need.

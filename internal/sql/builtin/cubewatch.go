@@ -10,21 +10,25 @@ import (
 // all cubes, and a statement is refused once it has ordered by key two cubes for which cubeOrder does not.
 
 // WatchedCubes returns the function that passes a value on, after it has compared the cubes within it with the others that the
-// statement has passed. Its qualified name keeps it off the shards, each of which would see only some of them.
-func WatchedCubes(oid types.OID) *Func {
+// statement has passed for the same sort key or comparison, which site numbers. Its qualified name keeps it off the shards, each
+// of which would see only some of them.
+func WatchedCubes(oid types.OID, site int) *Func {
 	return &Func{Name: "helios.watched_cubes", Kind: 'f', Volatility: 's', Strict: true, Ret: oid,
 		Eval: func(ctx *Context, args []types.Value) (types.Value, error) {
 			if ctx.cubes == nil {
-				ctx.cubes = &cubeWatch{byDimensions: map[int][]cube{}}
+				ctx.cubes = map[int]*cubeWatch{}
 			}
-			return args[0], ctx.cubes.addWithin(oid, args[0])
+			if ctx.cubes[site] == nil {
+				ctx.cubes[site] = &cubeWatch{byDimensions: map[int][]cube{}}
+			}
+			return args[0], ctx.cubes[site].addWithin(oid, args[0])
 		}}
 }
 
 // watchedBoundsMax limits the memory of a cubeWatch, and the pairs that it compares.
 const watchedBoundsMax = 16 << 10
 
-// cubeWatch remembers the cubes of one statement.
+// cubeWatch remembers the cubes of one sort key or comparison in a statement.
 type cubeWatch struct {
 	byDimensions map[int][]cube // has a key also for cubes that it had no room for
 	bounds       int            // the dimensions of all cubes together

@@ -70,7 +70,7 @@ func mayDifferByType(call *Call, f *catalog.Function) bool {
 	return collation.OnlyASCII(RoutineOf(call.Fn).Collation) || slices.ContainsFunc(TypeOIDs(call.Args), func(oid types.OID) bool {
 		oid = cmp.Or(types.ElemOf(oid), oid)
 		return oid == types.BPCharOID || oid == types.JSONOID && followsPath.MatchString(f.Source) ||
-			(oid == types.HstoreOID || oid == types.CubeOID) && comparesOrSorts.MatchString(f.Source)
+			(oid == types.HstoreOID || oid == types.CubeOID || oid == types.TSQueryOID) && comparesOrSorts.MatchString(f.Source)
 	})
 }
 

@@ -43,3 +43,5 @@ SELECT c FROM (VALUES ('(1),(5)'::cube), ('(1,1),(2,1)')) v (c) ORDER BY c;
 -- Any number of points, or of cubes with the same dimensions, can be ordered.
 SELECT cube((ARRAY[i % 7, -i])[:1 + i % 2]) FROM generate_series(1, 20000) i ORDER BY 1 LIMIT 2;
 SELECT cube(i % 7, i + 7) FROM generate_series(1, 20000) i ORDER BY 1 LIMIT 2;
+-- So can two columns whose dimensions differ only from each other's.
+SELECT a, b FROM (SELECT cube(ARRAY[i % 9, 0], ARRAY[9, 1]), cube(ARRAY[i, 1, 2]) FROM generate_series(1, 5000) i) v (a, b) ORDER BY a, b LIMIT 2;
