@@ -95,8 +95,9 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 	if k.b.env.Checked { // a router quotes the index
 		defer k.b.ofKey()()
 	}
-	k.b.collations.inferring = true
-	defer func() { k.b.collations.inferring = false }()
+	around := k.b.overRow
+	k.b.collations.inferring, k.b.overRow = true, true // the target is bound as a key is
+	defer func() { k.b.collations.inferring, k.b.overRow = false, around }()
 	wanted, err := in.keysOf(o.Columns)
 	if err != nil {
 		return nil, err

@@ -147,14 +147,32 @@ func (f domainFinder) checkedArguments(call *builtin.Call, p polymorphicDomains,
 
 // checkedLiteral casts an untyped value to a declared type over typ, if that refuses some values.
 func (f domainFinder) checkedLiteral(x ir.Expr, typ types.Type, declared types.OID) (ir.Expr, error) {
-	if !f.k.b.checksValues() || f.k.b.overRow || !f.k.b.env.Catalog.Constrains(declared) {
+	if !f.k.b.checksValues() || !f.k.b.env.Catalog.Constrains(declared) {
 		return x, nil
 	}
 	x, err := f.k.implicit(x, typ)
-	if err != nil {
-		return nil, err
+	if err != nil || f.allowsConstant(declared, x) {
+		return x, err
 	}
 	return f.checkedAs(x, declared)
+}
+
+// allowsConstant reports whether a domain is known to allow an expression before any row is read. Without a check, a
+// call with that argument still matches an index, and can run on shards.
+func (f domainFinder) allowsConstant(domain types.OID, x ir.Expr) bool {
+	d, isDomain := f.k.b.env.Catalog.DomainByOID(domain)
+	value, isConstant := f.k.b.fold(x).(*ir.Const)
+	if !isDomain || !isConstant || value.Value.IsNull() {
+		return false
+	}
+	checks, err := f.k.domainChecks(d)
+	return err == nil && !slices.ContainsFunc(checks, func(c ir.Check) bool {
+		if c.Expr == nil { // NOT NULL
+			return false
+		}
+		result, known := f.k.b.fold(ir.Substitute(c.Expr, []ir.Expr{value})).(*ir.Const)
+		return !known || !result.Value.IsTrue()
+	})
 }
 
 // checkedOperand casts an untyped operand to the type of the other one, if that is an array of a domain.

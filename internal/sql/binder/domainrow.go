@@ -86,9 +86,10 @@ func (f domainFinder) withFieldDomains(fields []ir.Col, row ir.Expr) []ir.Col {
 	return fields
 }
 
-// checksValues reports whether conversions have to check domains. A router has checked the values in a fragment.
+// checksValues reports whether conversions have to check domains. A router has checked the values in a fragment, and the
+// key of an old row must stay computable.
 func (b *binder) checksValues() bool {
-	return b.env.Catalog.HasDomains() && (!b.env.Checked || b.names != nil || b.inRule)
+	return b.env.Catalog.HasDomains() && !b.overRow && (!b.env.Checked || b.names != nil || b.inRule)
 }
 
 // checkedRow lets only those rows, or arrays of rows, pass whose fields are allowed by the domains of a row type. row is

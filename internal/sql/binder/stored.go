@@ -119,7 +119,7 @@ func (env *Env) takesSent(c *catalog.Column) bool {
 // needsWriter reports whether a shard could compute another value for a generated column than the writer's session does.
 func needsWriter(cat *catalog.Catalog, c *catalog.Column) bool {
 	local := func(f *catalog.Function) bool { return !cat.Portable(f, needsSession) }
-	return cat.FollowsSession(c) || slices.ContainsFunc(cat.Generators(c), local)
+	return cat.FollowsSession(c) || cat.NamesTypes(c) || slices.ContainsFunc(cat.Generators(c), local)
 }
 
 // isSent reports whether the expression that is bound for a generated column is a router's value, and not DEFAULT.

@@ -49,3 +49,15 @@ INSERT INTO stock VALUES (9, 90);
 ALTER TABLE stock ADD k text;
 ALTER TABLE stock ALTER k TYPE varchar USING kind(amount);
 SELECT DISTINCT k FROM stock;
+-- An untyped argument that its domain allows leaves a call as it is.
+CREATE FUNCTION pick(x anyelement, y anyelement) RETURNS anyelement LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN coalesce(x, y); END $$;
+CREATE TYPE pair AS (a positive, b int);
+CREATE FUNCTION plus(x int, p pair) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN x + p.a; END $$;
+CREATE TABLE picked (id int PRIMARY KEY, d positive);
+CREATE INDEX ON picked (plus(d, '(1,2)'));
+CREATE UNIQUE INDEX ON picked (id, pick(d, '5'));
+INSERT INTO picked VALUES (1, NULL), (2, 7);
+INSERT INTO picked VALUES (2, 7), (3, 8) ON CONFLICT (id, pick(d, '5')) DO NOTHING RETURNING id;
+SELECT pick(d, '5')::positive FROM picked ORDER BY id;
+SELECT id FROM picked WHERE plus(d, '(1,2)') = 8;
+SELECT pick(d, '0') FROM picked;
