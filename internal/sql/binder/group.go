@@ -21,6 +21,11 @@ func hasPlaceholder(e ir.Expr) bool {
 // aggregate puts an Aggregate (and HAVING) over the input and rewrites the targets to
 // read its output; 42803 for a column that is neither grouped nor aggregated.
 func (k *block) aggregate(node ir.Node, by grouping, having ir.Expr, targets []target) (ir.Node, []target, error) {
+	having, err := collator{k}.group(by, having, targets)
+	if err != nil {
+		return nil, nil, err
+	}
+	node, by, targets = k.groupedSets(node, by, targets)
 	written := len(by.exprs)
 	by = by.with(k.dependent(by.common()))
 	group := by.exprs

@@ -103,10 +103,6 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 		node, locks, targets = withInnerLocks(q, limit, node, locks, targets)
 	}
 	if grouped {
-		if having, err = (collator{k}).group(by, having, targets); err != nil {
-			return nil, err
-		}
-		node, by, targets = k.groupedSets(node, by, targets)
 		if node, targets, err = k.aggregate(node, by, having, targets); err != nil {
 			return nil, err
 		}
