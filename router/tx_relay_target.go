@@ -17,7 +17,7 @@ type relayAimer struct {
 	clusterMap func() (*cluster.Map, error)
 	placer     func(*cluster.Map, *catalog.Relation) (*placement.Placer, error)
 	groupsOnly bool // the shards take no statement of a tenant
-	oldShards  bool // they may be of protocol 20, and take no relay.Command
+	oldShards  bool // they may be of protocol 20, and take no relay.Command, nor relay.Request.Temporary
 }
 
 func (t *Tx) aimer() relayAimer {
@@ -37,6 +37,8 @@ func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error
 	switch {
 	case a.oldShards && c.IsCommand:
 		return c.HandBack("is not a query")
+	case a.oldShards && c.Request.Temporary != nil:
+		return c.HandBack("may use a temporary table")
 	case a.groupsOnly && c.Home == 0:
 		return c.HandBack("is not a group's")
 	case len(c.Routes) > 0:

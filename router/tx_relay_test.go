@@ -153,6 +153,36 @@ func TestTemporaryTablesStopOnlyTheirStatements(t *testing.T) {
 	c.gives("SELECT nextval('tickets'), (SELECT count(*) FROM posts p WHERE p.author > u.id) FROM users u WHERE id = 1", "700|19\n")
 }
 
+// TestRoutinesBesideTemporaryTables holds that a temporary table stops only the routines that reach it, however they name it.
+func TestRoutinesBesideTemporaryTables(t *testing.T) {
+	_, r, c := groupedShop(t)
+	c.must("CREATE TEMP TABLE notes (id serial, n int); INSERT INTO notes (n) VALUES (7); COMMENT ON TABLE notes IS 'mine'")
+	c.must("UPDATE users SET logins = 0 WHERE id = 1") // the router learns that the trigger draws a value
+	cost(t, r, "a trigger", 1, func() { c.gives("UPDATE users SET logins = 1 WHERE id = 2", "UPDATE 1") })
+	cost(t, r, "a cascade", 1, func() { c.gives("DELETE FROM users WHERE id = 3", "DELETE 1") })
+	for i, x := range []struct{ body, want string }{
+		{"BEGIN RETURN (SELECT n FROM notes); END", "7"},
+		{"BEGIN RETURN (SELECT n FROM pg_temp.notes); EXCEPTION WHEN OTHERS THEN RETURN 'caught'; END", "7"},
+		{"DECLARE v text; BEGIN EXECUTE 'SELECT n FROM no' || 'tes' INTO v; RETURN v; END", "7"},
+		{"DECLARE v notes%ROWTYPE; BEGIN v.n := 8; RETURN v.n; END", "8"},
+		{"DECLARE v notes.n%TYPE := 9; BEGIN RETURN v; END", "9"},
+		{"BEGIN RETURN to_regclass(lower('NOTES')) IS NOT NULL; END", "true"},
+		{"BEGIN RETURN has_table_privilege(lower('NOTES'), 'select'); EXCEPTION WHEN OTHERS THEN RETURN 'caught'; END", "true"},
+		{"BEGIN RETURN pg_get_serial_sequence('notes', 'id') LIKE '%notes_id_seq'; END", "true"},
+		{"BEGIN RETURN nextval(lower('NOTES_ID_SEQ')); END", "2"},
+		{"BEGIN RETURN $1::regclass::text; END", "notes"},
+		{"BEGIN RETURN obj_description($1, 'pg_class'); END", "mine"},
+		{"BEGIN RETURN pg_table_is_visible($1); END", "true"},
+	} {
+		c.must(fmt.Sprintf("CREATE FUNCTION f%d(oid) RETURNS text LANGUAGE plpgsql AS $$ %s $$", i, x.body))
+		table := strings.TrimSpace(c.must("SELECT 'notes'::regclass::oid"))
+		c.gives(fmt.Sprintf("SELECT f%d(%s) FROM users WHERE id = 1", i, table), x.want+"\n")
+	}
+	c.must("CREATE TEMP TABLE audit (what text); UPDATE users SET logins = 2 WHERE id = 2")
+	c.must("UPDATE users SET logins = 3 WHERE id = 2")
+	c.gives("SELECT count(*) FROM audit", "2\n")
+}
+
 func TestRelayedStatementBorrowsSequenceValues(t *testing.T) {
 	w, r, c := groupedShop(t)
 	c.must(`CREATE FUNCTION note(n int) RETURNS void LANGUAGE plpgsql AS $$

@@ -47,7 +47,7 @@ func (r *relayer) tries(st *prepared) int {
 // statement returns the relayed form of an execution of a statement that has just been planned, or nil.
 func (r *relayer) statement(ctx context.Context, st *prepared, params []types.Value) (_ *relay.Statement, err error) {
 	s, generic := r.session, st.entry.query
-	if s.temp.mayConcern(generic) || len(params) < len(generic.ParamTypes) {
+	if s.temp.isNamedBy(generic) || len(params) < len(generic.ParamTypes) {
 		return nil, nil
 	}
 	q := generic
@@ -123,6 +123,9 @@ func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() err
 		Gated: s.host.gates.Closed(1<<tablelock.AccessShare | 1<<tablelock.RowShare | 1<<tablelock.RowExclusive),
 	}
 	c.Request.OutsideBlock = c.IsCommand && !s.routines.inBlock()
+	if c.LooksUpNames {
+		c.Request.Temporary = s.temp.names()
+	}
 	env.Relay = c
 	err := query()
 	if c.Heard || relay.IsRefusal(err) { // not by a plain EXPLAIN, nor yet for rows that stream

@@ -51,7 +51,7 @@ func (r *relayer) openCommand(ctx context.Context, po *portal) error {
 	}
 	q, statement := command.Query(), command.Prepare(s.catalog())
 	var call *relay.Call
-	if statement != nil && len(po.params) >= len(q.ParamTypes) && !s.temp.mayConcern(q) && !r.seemsToWrite(q, statement) {
+	if statement != nil && len(po.params) >= len(q.ParamTypes) && !r.seemsToWrite(q, statement) {
 		call = r.commandCall(statement, po)
 	}
 	if call == nil {

@@ -169,6 +169,10 @@ func (r *standIn) run(ctx context.Context, po *portal, w pgwire.ResultWriter) (t
 func (r *standIn) prepare(ctx context.Context, st *prepared) (*plan.Query, error) {
 	s := r.session
 	routinesOf(s) // subtransactions need its host
+	// A temporary relation whose name is unknown here causes a refusal when it is used. One with a namesake would not.
+	if slices.ContainsFunc(r.request.Temporary, s.catalog().HasRelationOrType) {
+		return nil, r.refuseNow("may use a temporary relation that hides another object")
+	}
 	if runsRoutine(st.parsed.Statement) {
 		q := new(relay.Command).Query()
 		if err := prepareNesting(ctx, s, q); err != nil {
@@ -307,6 +311,49 @@ func (r *standIn) lookup(engine builtin.Catalog) builtin.Catalog {
 type relayedLookup struct {
 	builtin.Catalog
 	*standIn
+}
+
+// refuseUnknown refuses the statement if an object that was not found may be a temporary one. standIn.run returns the refusal.
+func (l relayedLookup) refuseUnknown(found bool) {
+	if !found && l.request.Temporary != nil {
+		_ = l.refuse("looks for what the shard does not know")
+	}
+}
+
+func (l relayedLookup) Lookup(class, name string) (types.OID, bool) {
+	oid, ok := l.Catalog.Lookup(class, name)
+	l.refuseUnknown(ok)
+	return oid, ok
+}
+
+func (l relayedLookup) Name(class string, oid types.OID) (string, bool) {
+	name, ok := l.Catalog.Name(class, oid)
+	l.refuseUnknown(ok)
+	return name, ok
+}
+
+func (l relayedLookup) Visible(class string, oid types.OID) (visible, ok bool) {
+	visible, ok = l.Catalog.Visible(class, oid)
+	l.refuseUnknown(ok)
+	return visible, ok
+}
+
+func (l relayedLookup) Comment(class string, oid types.OID, sub int) (string, bool) {
+	text, ok := l.Catalog.Comment(class, oid, sub)
+	l.refuseUnknown(ok)
+	return text, ok
+}
+
+func (l relayedLookup) Definition(function string, args []types.Value) (string, bool, error) {
+	text, ok, err := l.Catalog.Definition(function, args)
+	l.refuseUnknown(ok && err == nil)
+	return text, ok, err
+}
+
+func (l relayedLookup) HasPrivilege(class, role string, object types.Value, sub int, privilege string) (has, ok bool, err error) {
+	has, ok, err = l.Catalog.HasPrivilege(class, role, object, sub, privilege)
+	l.refuseUnknown(ok && err == nil)
+	return has, ok, err
 }
 
 func (l relayedLookup) Nextval(seq types.OID) (int64, error) {

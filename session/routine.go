@@ -143,7 +143,11 @@ func (h *routineHost) Interrupted(ctx context.Context) error {
 }
 
 func (h *routineHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
-	return binder.ResolveDeclared(name, ofColumn, h.session.catalog(), h.session.info.SearchPath())
+	t, err := binder.ResolveDeclared(name, ofColumn, h.session.catalog(), h.session.info.SearchPath())
+	if err != nil {
+		err = cmp.Or(h.session.standIn.forbid("names what the shard does not know"), err)
+	}
+	return t, err
 }
 
 func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.Bindings) (plpgsql.Query, error) {

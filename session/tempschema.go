@@ -46,17 +46,26 @@ func (t *tempSchema) open() error {
 	return nil
 }
 
-// mayConcern reports whether a statement may use a temporary object: by its own names, or in the routines and triggers that
-// it runs, which look theirs up later.
-func (t *tempSchema) mayConcern(q *plan.Query) bool {
+// isNamedBy reports whether a plan itself uses a temporary object. Its routines and triggers look their names up later.
+func (t *tempSchema) isNamedBy(q *plan.Query) bool {
 	if t.store == nil {
 		return false
 	}
-	late := q.Nests || len(q.Triggers) > 0 || q.Watched || catalog.ReadsDefinitions(q.Dependencies)
 	return slices.ContainsFunc(t.store.Objects().Relations(), func(rel *catalog.Relation) bool {
 		same := func(r *catalog.Relation) bool { return r.OID == rel.OID }
-		return late || slices.Contains(q.Dependencies, rel.OID) || slices.ContainsFunc(q.Relations, same)
+		return slices.Contains(q.Dependencies, rel.OID) || slices.ContainsFunc(q.Relations, same)
 	})
+}
+
+// names returns the names of the temporary relations, or nil if there is none.
+func (t *tempSchema) names() (names []string) {
+	if t.store == nil {
+		return nil
+	}
+	for _, rel := range t.store.Objects().Relations() {
+		names = append(names, rel.Name)
+	}
+	return names
 }
 
 // discard drops all temporary objects.

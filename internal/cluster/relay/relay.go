@@ -58,6 +58,8 @@ type Request struct {
 	// Gated are the tables whose users must first queue behind a LOCK TABLE, on the router.
 	Gated []types.OID `json:"gated,omitempty"`
 	Loans []Loan      `json:"loans,omitempty"`
+	// Temporary names the session's temporary relations, if the statement has Statement.LooksUpNames.
+	Temporary []string `json:"temporary,omitempty"`
 
 	Settings string `json:"-"` // the session's, as a JSON object
 }
@@ -71,7 +73,7 @@ type Loan struct {
 // String returns the request as shardproto.Context.Relay has it. The settings follow on their own line,
 // because they rarely change and both sides cache them.
 func (r *Request) String() string {
-	head, _ := json.Marshal(r) // it has only numbers
+	head, _ := json.Marshal(r) // it has only numbers and strings
 	return string(head) + "\n" + r.Settings
 }
 

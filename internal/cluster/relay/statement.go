@@ -35,6 +35,8 @@ type Statement struct {
 	Held bool
 	// Routines says that the plan calls routines or fires triggers that may run statements.
 	Routines bool
+	// LooksUpNames says that names may be resolved while it runs, as by routines and the triggers of cascades.
+	LooksUpNames bool
 	// IsCommand says that it is a Command.
 	IsCommand bool
 
@@ -78,6 +80,7 @@ func hasTransferableValues(q *plan.Query) bool {
 // assemble returns the relayed form of a plan that a shard may run, or nil if no shard is likely to have its rows.
 func assemble(q *plan.Query, scope *Scope, calls calls, cat *catalog.Catalog, text func() string) *Statement {
 	st := &Statement{Routines: q.Nests || len(q.Triggers) > 0, draws: calls.draws}
+	st.LooksUpNames = st.Routines || q.Watched || catalog.ReadsDefinitions(q.Dependencies)
 	if !st.route(q, scope, calls, cat) {
 		return nil
 	}

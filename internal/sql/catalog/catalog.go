@@ -295,6 +295,16 @@ func (c *Catalog) Schemas() []*Schema {
 	return sorted(c.schemas, func(s *Schema) types.OID { return s.OID })
 }
 
+// HasRelationOrType reports whether a stored relation or a type has a name, in any schema of the database.
+func (c *Catalog) HasRelationOrType(name string) bool {
+	for _, s := range c.schemas {
+		if _, ok := c.names.get(qualified{s.Name, name}); ok {
+			return true
+		}
+	}
+	return types.LookupName(name) != nil || len(c.enums.named(c.number, name))+len(c.domains.named(c.number, name)) > 0
+}
+
 // Roles gives all roles in order of their OID.
 func (c *Catalog) Roles() []*Role {
 	return sorted(c.roles, func(r *Role) types.OID { return r.OID })
