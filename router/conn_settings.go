@@ -8,7 +8,7 @@ import (
 // forwardedSettings names the session settings that are sent to shards, so that they compute as the router
 // would, wait as long for locks, and plan as the client asks.
 var forwardedSettings = [...]string{
-	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lock_timeout", "work_mem",
+	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lc_monetary", "lock_timeout", "work_mem",
 	"helios.recall_target", "helios.vector_exact", "helios.vector_orders", "hnsw.ef_search", "ivfflat.probes",
 	"pg_trgm.similarity_threshold", "pg_trgm.strict_word_similarity_threshold", "pg_trgm.word_similarity_threshold",
 	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin", "enable_mergejoin",

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -161,7 +162,7 @@ var specialChecks = map[string]func(*setting, string) (string, error){
 	"temp_tablespaces":              checkTablespace,
 	"quote_all_identifiers":         onlyNow,
 	"lc_messages":                   onlyC,
-	"lc_monetary":                   onlyC,
+	"lc_monetary":                   checkMonetary,
 	"lc_numeric":                    onlyC,
 	"lc_time":                       onlyC,
 	"default_transaction_isolation": checkIsolation,
@@ -200,6 +201,14 @@ func onlyC(s *setting, value string) (string, error) {
 		return "C", nil
 	}
 	return "", s.invalid(value)
+}
+
+// checkMonetary keeps the one accepted locale that formats otherwise than C: it has a currency symbol.
+func checkMonetary(s *setting, value string) (string, error) {
+	if value == builtin.DollarLocale {
+		return value, nil
+	}
+	return onlyC(s, value)
 }
 
 func checkEncoding(s *setting, value string) (string, error) {

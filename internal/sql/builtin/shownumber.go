@@ -10,13 +10,25 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+// DollarLocale is the value of lc_monetary under which the pattern L of to_char is a dollar sign instead of a blank.
+const DollarLocale = "en_US.UTF-8"
+
+func (c *Context) currencySymbol() byte {
+	if c != nil && c.Settings != nil {
+		if locale, _ := c.Settings("lc_monetary"); locale == DollarLocale {
+			return '$'
+		}
+	}
+	return ' '
+}
+
 // showNumber is to_char of a number.
-func showNumber(t types.OID, v types.Value, pattern string) (types.Value, error) {
+func showNumber(ctx *Context, t types.OID, v types.Value, pattern string) (types.Value, error) {
 	p, err := parseNumberPattern(pattern)
 	if err != nil {
 		return types.Null, err
 	}
-	w := &numberWriter{numberPattern: *p, last: -1}
+	w := &numberWriter{numberPattern: *p, ctx: ctx, last: -1}
 	switch {
 	case p.roman:
 		w.numberPattern = numberPattern{nodes: p.nodes, fm: p.fm, roman: true}
@@ -79,6 +91,7 @@ func (w *numberWriter) floatDigits(t types.OID, f float64) string {
 // numberWriter lays out one number.
 type numberWriter struct {
 	numberPattern
+	ctx             *Context
 	number          string // its digits and point, without a sign; # where it does not fit
 	next, last      int    // the next of them, and the last one that FM keeps; -1 for all
 	before          int    // positions before the first digit
@@ -171,7 +184,7 @@ func (w *numberWriter) mark(node numberNode) {
 			w.blank()
 		}
 	case "L":
-		w.out.WriteByte(' ')
+		w.out.WriteByte(w.ctx.currencySymbol())
 	case "RN":
 		text := w.number
 		if !w.fm {

@@ -130,8 +130,8 @@ func toCharFuncs() map[string]evalFunc {
 		"to_number": onTexts(toNumber),
 	}
 	for _, t := range []types.OID{types.Int4OID, types.Int8OID, types.NumericOID, types.Float4OID, types.Float8OID} {
-		m["to_char("+types.Lookup(t).Name+",text)"] = func(_ *Context, a []types.Value) (types.Value, error) {
-			return showNumber(t, a[0], a[1].AsText())
+		m["to_char("+types.Lookup(t).Name+",text)"] = func(ctx *Context, a []types.Value) (types.Value, error) {
+			return showNumber(ctx, t, a[0], a[1].AsText())
 		}
 	}
 	return m
