@@ -25,6 +25,20 @@ func cornersOf(v types.Value) cube {
 	return cube{first, second}
 }
 
+// comparedCube is cubeOf as PostgreSQL's comparisons see it: a dimension with NaN has its second corner for both bounds.
+func comparedCube(v types.Value, dimensions int) cube {
+	c := cubeOf(v, dimensions)
+	if !slices.ContainsFunc(c.high, math.IsNaN) {
+		return c
+	}
+	for i, second := range cornersOf(v).high {
+		if math.IsNaN(c.high[i]) {
+			c.low[i], c.high[i] = second, second
+		}
+	}
+	return c
+}
+
 // boundsOf is cubeOf with the signs of zeros.
 func boundsOf(v types.Value) cube {
 	c := cornersOf(v)
@@ -80,6 +94,18 @@ func cubeContains(outer, inner types.Value) types.Value {
 	return types.Bool(true)
 }
 
+// cubesOverlap holds unless some bounds part the cubes, which NaN never does.
+func cubesOverlap(args []types.Value) types.Value {
+	dimensions := max(len(args[0].AsBytes()), len(args[1].AsBytes())) / 16
+	a, b := comparedCube(args[0], dimensions), comparedCube(args[1], dimensions)
+	for i := range a.low {
+		if a.low[i] > b.high[i] || a.high[i] < b.low[i] {
+			return types.Bool(false)
+		}
+	}
+	return types.Bool(true)
+}
+
 // cubeFuncs are the functions of cube and earthdistance.
 func cubeFuncs() map[string]evalFunc {
 	combine := func(outer bool) evalFunc {
@@ -99,7 +125,7 @@ func cubeFuncs() map[string]evalFunc {
 		"cube": makeCube, "cube_subset": cubeSubset, "cube_union": combine(true), "cube_inter": combine(false),
 		"cube_contains":      plain(func(a []types.Value) types.Value { return cubeContains(a[0], a[1]) }),
 		"cube_contained":     plain(func(a []types.Value) types.Value { return cubeContains(a[1], a[0]) }),
-		"cube_overlap":       onCubes(func(a, b cube) types.Value { return types.Bool(widest(a, b) == 0) }),
+		"cube_overlap":       plain(cubesOverlap),
 		"cube_distance":      onCubes(func(a, b cube) types.Value { return types.Float(a.distance(b)) }),
 		"distance_chebyshev": onCubes(func(a, b cube) types.Value { return types.Float(widest(a, b)) }),
 		"distance_taxicab": onCubes(func(a, b cube) types.Value {

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/types"
@@ -58,6 +59,9 @@ func (w *cubeWatch) add(c cube) error {
 	n := len(c.low)
 	if n == 0 {
 		return nil
+	}
+	if slices.ContainsFunc(c.high, math.IsNaN) { // it equals every bound in cube_cmp
+		return types.Errorf("0A000", "ordering a cube with NaN is not supported").WithHint("Order by its coordinates, as in c ~> 1.")
 	}
 	w.bounds += n
 	w.extended = w.extended || compareBounds(c.low, c.high) != 0

@@ -198,7 +198,7 @@ func hstoreOrder(v types.Value) types.Value {
 }
 
 // tsqueryOrder stands for a tsquery: its sizes, and its nodes with the right operand first. Operators come before lexemes,
-// and their numbers, distances and checksums descend. The stored form parts queries that differ only in weights or prefixes.
+// and their numbers, distances and checksums descend. As in PostgreSQL, weights and prefix marks do not count.
 func tsqueryOrder(v types.Value) types.Value {
 	var nodes []types.Value
 	var count, length int64
@@ -220,7 +220,7 @@ func tsqueryOrder(v types.Value) types.Value {
 		}
 	}
 	add(v.AsTSQuery())
-	return types.Record([]types.Value{types.Int(count), types.Int(length), types.Record(nodes), v})
+	return types.Record([]types.Value{types.Int(count), types.Int(length), types.Record(nodes)})
 }
 
 // cubeOrder stands for a cube: its lower bounds and its upper ones, both followed by zeros, and then its dimensions.
@@ -245,7 +245,17 @@ func cubeOrder(v types.Value) types.Value {
 func compareCubes(a, b types.Value) int {
 	x, y := cubeOf(a, 0), cubeOf(b, 0)
 	n, dimensions := min(len(x.low), len(y.low)), cmp.Compare(len(x.low), len(y.low))
-	x, y = cubeOf(a, len(y.low)), cubeOf(b, len(x.low))
-	compare := compareBounds
+	x, y = comparedCube(a, len(y.low)), comparedCube(b, len(x.low))
+	compare := compareNumbers
 	return cmp.Or(compare(x.low[:n], y.low[:n]), compare(x.high[:n], y.high[:n]), compare(x.low[n:], y.low[n:]), compare(x.high[n:], y.high[n:]), dimensions)
+}
+
+// compareNumbers is compareBounds, except that NaN equals every bound.
+func compareNumbers(p, q []float64) int {
+	return slices.CompareFunc(p, q, func(p, q float64) int {
+		if math.IsNaN(p) || math.IsNaN(q) {
+			return 0
+		}
+		return cmp.Compare(p, q)
+	})
 }

@@ -45,3 +45,9 @@ SELECT cube((ARRAY[i % 7, -i])[:1 + i % 2]) FROM generate_series(1, 20000) i ORD
 SELECT cube(i % 7, i + 7) FROM generate_series(1, 20000) i ORDER BY 1 LIMIT 2;
 -- So can two columns whose dimensions differ only from each other's.
 SELECT a, b FROM (SELECT cube(ARRAY[i % 9, 0], ARRAY[9, 1]), cube(ARRAY[i, 1, 2]) FROM generate_series(1, 5000) i) v (a, b) ORDER BY a, b LIMIT 2;
+-- NaN is neither less nor greater than any bound.
+CREATE TABLE unknown_cube (id int PRIMARY KEY, c cube);
+INSERT INTO unknown_cube VALUES (1, '(NaN)'), (2, '(1)'), (3, '(NaN),(3)'), (4, '(3),(NaN)'), (5, '(NaN,2)'), (6, '(0),(2)');
+SELECT a.id, b.id, cube_cmp(a.c, b.c), a.c < b.c, a.c >= b.c, a.c && b.c FROM unknown_cube a, unknown_cube b;
+--@ differs: no key orders a bound that equals all others
+SELECT id FROM unknown_cube WHERE id < 3 ORDER BY c, id;
