@@ -127,6 +127,9 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 
 // builtinCall binds a call whose result depends on a collation, and returns nil for any other.
 func (c collator) builtinCall(call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
+	if x, err := c.citextKeyCall(call.Func, args); x != nil || err != nil {
+		return x, err
+	}
 	if x, err := c.caseCall(call.Func, args); x != nil || err != nil {
 		return x, err
 	}

@@ -134,7 +134,7 @@ func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, erro
 // findingRow binds a search in an array of rows whose equality a nondeterministic collation decides.
 func (c collator) findingRow(u textUse, name string, args []ir.Expr) (ir.Expr, error) {
 	if u == editsElements {
-		return nil, errNondeterministic(name + " of rows")
+		return nil, errEqualByKey(name)
 	}
 	keys, err := c.orderKeys("=", args[1], args[0], true)
 	if keys == nil || err != nil {
@@ -242,7 +242,8 @@ func (c collator) passTo(r *catalog.Routine, args []ir.Expr) error {
 		_, err := c.order(d)
 		return err
 	case r.Standard != "": // its body has the collations of its creation
-	case d.strength != implicitConflict && d.name != "" && (d.order != c.named("").order || d.limitsCases(r.Source)):
+	case d.strength == implicitConflict || d.name == "":
+	case d.order != c.named("").order || d.limitsCases(r.Source) || c.changesCaseOtherwise(d, r.Source):
 		r.Collation, r.OnShards = d.name, false
 	}
 	return nil

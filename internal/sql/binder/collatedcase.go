@@ -11,9 +11,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+// appliesCollations is false for a fragment, and for a text to print.
+func (c collator) appliesCollations() bool {
+	return (!c.b.env.Checked || c.b.env.Kept) && c.b.env.Meanings.recording() == nil
+}
+
 // foldsASCII reports whether the collation of some arguments leaves only the letters of ASCII with a case.
 func (c collator) foldsASCII(args ...ir.Expr) bool {
-	if c.b.env.Checked && !c.b.env.Kept || c.b.env.Meanings.recording() != nil { // a fragment, or a text to print
+	if !c.appliesCollations() {
 		return false
 	}
 	d := c.of(args...)
@@ -27,21 +32,68 @@ func (a derivation) limitsCases(source string) bool {
 
 var foldsOrMatches = regexp.MustCompile(`(?i)\b(lower|upper|initcap|ilike|similar|substring|regexp_\w+)\b|~`)
 
-// caseCall binds lower, upper or initcap under COLLATE "C". It returns nil for any other call.
+// changesCaseOtherwise reports whether a routine may change case otherwise under a collation than under the default.
+func (c collator) changesCaseOtherwise(d derivation, source string) bool {
+	return ir.CaseRulesOf(c.b.env.Catalog, d.name) != ir.CaseRulesOf(c.b.env.Catalog, "") && ir.MayChangeCase(source)
+}
+
+// caseRules returns the last argument of builtin.LocaleCase for the collation of some arguments, or nil if it has no such rules.
+func (c collator) caseRules(args ...ir.Expr) ir.Expr {
+	if !c.appliesCollations() || c.foldsASCII(args...) {
+		return nil
+	}
+	rules := ir.CaseRulesOf(c.b.env.Catalog, c.of(args...).name)
+	if rules == "" {
+		return nil
+	}
+	return &ir.Const{Value: types.Text(string(rules)), Typ: types.T(types.TextOID)}
+}
+
+// caseCall binds lower, upper or initcap under COLLATE "C" or a collation with rules for case. It returns nil for any other call.
 func (c collator) caseCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
 	changesCase := fn != nil && fn.Ret == types.TextOID && (fn.Name == "lower" || fn.Name == "upper" || fn.Name == "initcap")
-	if !changesCase || !c.foldsASCII(args...) {
+	if !changesCase {
+		return nil, nil
+	}
+	if rules := c.caseRules(args...); rules != nil {
+		return c.callNamed(builtin.LocaleCase+fn.Name, args[0], rules)
+	}
+	if !c.foldsASCII(args...) {
 		return nil, nil
 	}
 	return c.callNamed(builtin.ASCIICase+fn.Name, args...)
 }
 
+// citextKeyCall binds the key of a hidden index over citext, whose text calls lower. Like comparedKey, it folds by no locale's rules.
+// It returns nil for any other call.
+func (c collator) citextKeyCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
+	if fn == nil || fn.Name != builtin.SortKey || !isCallOf(args[0], builtin.LocaleCase+"lower") {
+		return nil, nil
+	}
+	cast, ok := args[0].(*ir.Call).Args[0].(*ir.Cast)
+	if !ok || cast.Arg.Type().OID != types.CITextOID {
+		return nil, nil
+	}
+	lower, err := c.callNamed("lower", cast)
+	if err != nil {
+		return nil, err
+	}
+	return c.callNamed(fn.Name, lower, args[1])
+}
+
 // matchOperands returns the operator and the operands of a pattern match under COLLATE "C", where only ASCII has cases and
-// classes. The operands are nil for any other operation, and if that makes no difference. The pattern may be an array.
+// classes, or of ILIKE under a collation with rules for case. The operands are nil for any other operation, and if that makes no
+// difference. The pattern may be an array.
 func (c collator) matchOperands(op string, subject, pattern ir.Expr) (string, []ir.Expr, error) {
 	match := strings.TrimPrefix(op, "!")
 	if subject.Type().OID == types.CITextOID && (match == "~~" || match == "~") { // the operands become text
 		op, match = op+"*", match+"*"
+	}
+	if match == "~~*" && !isCallOf(subject, builtin.LocaleFolded) {
+		if rules := c.caseRules(subject, pattern); rules != nil {
+			args, err := c.folded(rules, subject, pattern)
+			return op, args, err
+		}
 	}
 	if match != "~~*" && match != "~*" && (match != "~" || !mayHaveClass(pattern)) || !c.matchesASCII(subject, pattern) {
 		return "", nil, nil
@@ -51,6 +103,19 @@ func (c collator) matchOperands(op string, subject, pattern ir.Expr) (string, []
 		return op, args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIISubject)
 	}
 	return op, args, c.wrap(args, builtin.ASCIISubject, builtin.ASCIIRegexp)
+}
+
+// folded returns the operands of ILIKE in the lower case of some rules, which ILIKE itself does not change again.
+func (c collator) folded(rules ir.Expr, args ...ir.Expr) (_ []ir.Expr, err error) {
+	for i := 0; i < len(args) && err == nil; i++ {
+		if types.IsArray(args[i].Type().OID) {
+			if args[i], err = c.explicit(args[i], types.T(types.ArrayOf(types.TextOID))); err != nil {
+				return nil, err
+			}
+		}
+		args[i], err = c.callNamed(builtin.LocaleFolded, args[i], rules)
+	}
+	return args, err
 }
 
 // ignoresCase reports whether a function searches citext, or implements ILIKE or a match of a regular expression.
@@ -137,7 +202,7 @@ func (c collator) matchCall(call *builtin.Call, written []ir.Expr) (ir.Expr, err
 
 // matchesASCII is foldsASCII for the arguments of a match that has not been prepared for it yet.
 func (c collator) matchesASCII(args ...ir.Expr) bool {
-	if call, ok := args[0].(*ir.Call); ok && call.Fn.Name == builtin.ASCIISubject {
+	if isCallOf(args[0], builtin.ASCIISubject) {
 		return false
 	}
 	return c.foldsASCII(args...)

@@ -27,8 +27,8 @@ const (
 	// ByRelease marks the functions of package fixedmath, whose last digits depended on the processor until release 0.6.0.
 	ByRelease
 	// ByTextRules marks the padding of character(n), the order of jsonb, hstore, cube and tsquery, paths through duplicate keys,
-	// the greed, groups and letters of patterns, the folding of case under COLLATE "C" and the last digit of the real 1/4096,
-	// which were others until release 0.6.0.
+	// the greed, groups and letters of patterns, the folding of case under COLLATE "C" or by CaseRules and the last digit of the
+	// real 1/4096, which were others until release 0.6.0.
 	ByTextRules
 
 	// BySettings is all that a session can set.

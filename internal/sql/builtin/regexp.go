@@ -3,6 +3,7 @@ package builtin
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -278,6 +279,7 @@ func translateClass(p string, i int) (end int, class string) {
 
 func regexpFuncs() map[string]evalFunc {
 	m := asciiMatchFuncs()
+	maps.Copy(m, localeCaseFuncs())
 	for _, kind := range []string{"text", "name", "bpchar"} {
 		m[kind+"regexeq"], m[kind+"regexne"] = regexMatch("", false), regexMatch("", true)
 		m[kind+"icregexeq"], m[kind+"icregexne"] = regexMatch("i", false), regexMatch("i", true)

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -21,7 +22,8 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: key})
 		}
 		for _, x := range next.Indexes {
-			if only != nil && !only[x.OID] {
+			withDeclared := !s.Concurrently && a.env.Reached(protocol.FixedRounding) && only[next.Declared(x).OID] // sort keys go out of date too
+			if only != nil && !only[x.OID] && !withDeclared {
 				continue
 			}
 			gained, err := (&builder{applier: a, rel: next}).invertRanges(x)

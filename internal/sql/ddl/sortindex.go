@@ -94,6 +94,7 @@ func sameCompanion(a, b *catalog.Index) bool {
 func (s sortIndexer) add(x *catalog.Index) error {
 	x.OID = s.edit.NextOID()
 	x.Name = "helios_sorted_" + itoa(int(x.OID))
+	storedValues{s.applier}.markRounding(s.rel, x)
 	online := slices.Contains(s.change.Online, s.rel.Declared(x).OID)
 	s.rel.Indexes = append(s.rel.Indexes, x)
 	if online {

@@ -64,7 +64,7 @@ func (g *Graph) Doubts(definitions ...Object) (doubts []Doubt) {
 			if advice := b.valueAdvice(); advice != "" {
 				doubts = append(doubts, Doubt{Text: t, Advice: advice})
 			} else if b.followsTextRules() {
-				const note = "it sees the padding of char(n), case under COLLATE \"C\", the order of jsonb, hstore, cube or tsquery, " +
+				const note = "it sees the padding of char(n), case under a collation, the order of jsonb, hstore, cube or tsquery, " +
 					"a path in json, or the greed or groups of a pattern; " +
 					"compare it with rows from release 0.6.0 or earlier"
 				doubts = append(doubts, Doubt{Text: t, Advice: note, Mild: true})
@@ -104,7 +104,7 @@ func (b *Bound) valueAdvice() string {
 		case exact && rounding != 0:
 			return "its values have the rounding of an earlier release, so no query uses it; run REINDEX without CONCURRENTLY"
 		case (certain|suspected)&ir.Outdated(x) != 0:
-			return "its entries follow an earlier release's padding of char(n), case under COLLATE \"C\", " +
+			return "its entries follow an earlier release's padding of char(n), case under a collation, " +
 				"order of jsonb, hstore, cube or tsquery, " +
 				"paths in json, patterns or text of reals, so no query uses it; run REINDEX without CONCURRENTLY, or create it again"
 		}

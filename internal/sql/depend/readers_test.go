@@ -169,3 +169,27 @@ func TestEarlierTextRules(t *testing.T) {
 	env = applied(t, env, "REINDEX TABLE code")
 	expect("after REINDEX", check, true)
 }
+
+// TestEarlierCaseRules holds that an index from before a locale's rules for case is distrusted until it is built again.
+func TestEarlierCaseRules(t *testing.T) {
+	env := plantest.Env(t, `CREATE TABLE town (name text COLLATE "tr-x-icu", plain text COLLATE "en_US");
+		CREATE INDEX turkish ON town (lower(name)); CREATE INDEX english ON town (lower(plain))`)
+	if got := doubted(env); got != "" {
+		t.Errorf("new: got %s", got)
+	}
+	town := relation(t, env.Catalog, "town").Clone()
+	for _, x := range town.Indexes {
+		x.FixedRounding = false
+	}
+	edit := catalog.NewEdit(env.Catalog)
+	if err := edit.ReplaceRelation(town); err != nil {
+		t.Fatal(err)
+	}
+	env.Catalog = edit.Finish(env.Catalog.Version() + 1)
+	if got := doubted(env); !strings.Contains(got, "index turkish") || strings.Contains(got, "english") {
+		t.Errorf("of release 0.6.0: got %s", got)
+	}
+	if got := doubted(applied(t, env, "REINDEX INDEX turkish")); got != "" {
+		t.Errorf("after REINDEX: got %s", got)
+	}
+}

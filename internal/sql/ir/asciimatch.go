@@ -7,10 +7,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// MatchInUnicode returns the written operands of a pattern match under COLLATE "C". A text that it accepts has
-// all literal parts of that pattern, so an index of trigrams finds it.
+// MatchInUnicode returns the written operands of a pattern match under COLLATE "C" or a locale's rules for case. A text that it
+// accepts has all literal parts of that pattern, so an index of trigrams finds it.
 func MatchInUnicode(match *Call) (subject, pattern Expr, ok bool) {
 	moved, ok := match.Args[0].(*Call)
+	if ok && moved.Fn.Name == builtin.LocaleFolded && moved.Fn.Routine == nil && match.Op == "~~*" {
+		return matchWithoutLocale(moved, match.Args[1])
+	}
 	if !ok || moved.Fn.Name != builtin.ASCIISubject || moved.Fn.Routine != nil {
 		return nil, nil, false
 	}

@@ -27,7 +27,7 @@ func OwnInfluence(e Expr) builtin.Influence {
 	case *Call:
 		if e.Fn.Routine == nil {
 			if pads(e) || mayMixGreed(e) || mayMatchLetters(e) || mayRestoreCase(e) || ordersByKey(e) ||
-				mayPassDuplicates(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
+				mayPassDuplicates(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) || strings.HasPrefix(e.Fn.Name, builtin.LocaleCase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -70,7 +70,7 @@ func mayDifferByType(call *Call, f *catalog.Function) bool {
 	return collation.OnlyASCII(RoutineOf(call.Fn).Collation) || slices.ContainsFunc(TypeOIDs(call.Args), func(oid types.OID) bool {
 		oid = cmp.Or(types.ElemOf(oid), oid)
 		return oid == types.BPCharOID || oid == types.JSONOID && followsPath.MatchString(f.Source) ||
-			(oid == types.HstoreOID || oid == types.CubeOID || oid == types.TSQueryOID) && comparesOrSorts.MatchString(f.Source)
+			oid == types.TSQueryOID || (oid == types.HstoreOID || oid == types.CubeOID) && comparesOrSorts.MatchString(f.Source)
 	})
 }
 
@@ -178,7 +178,7 @@ func routineInfluence(call *Call) builtin.Influence {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
 		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) || declaresLength.MatchString(f.Source) ||
 			letterClass.MatchString(f.Source) || mayOrderJSON(call, f) || mayPrintReal(call, f) ||
-			extractsGroups.MatchString(f.Source) || mayDifferByType(call, f) {
+			extractsGroups.MatchString(f.Source) || mayDifferByType(call, f) || mayChangeCaseByLocale(call, f) {
 			found |= builtin.ByTextRules
 		}
 	}
