@@ -484,6 +484,10 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 	if err != nil {
 		return err
 	}
+	if f.Domain != 0 {
+		rel = rel.Clone()
+		rel.Columns[f.Column-1].Domain = f.Domain
+	}
 	return session.AsOwner(t.functions, f.Author(after), func(b *builtin.Context) error {
 		env := binder.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b}
 		holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, env)

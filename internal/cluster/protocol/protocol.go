@@ -41,6 +41,9 @@ const (
 	// ViewDomains gives the columns that LIKE copies from a view their domains.
 	ViewDomains Version = 21
 
+	// ValidatedViews has ALTER DOMAIN check the rows of materialized views.
+	ValidatedViews Version = 21
+
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 

@@ -76,6 +76,7 @@ func (k *block) bindCase(e *sql.Case) (ir.Expr, error) {
 	}
 	// As in PostgreSQL, ELSE is bound last but counts first when the result type is chosen.
 	results := make([]ir.Expr, 1, len(e.Whens)+1)
+	written := []sql.Expr{e.Else}
 	for _, w := range e.Whens {
 		cond, err := k.whenCond(arg, w.Cond)
 		if err != nil {
@@ -86,7 +87,7 @@ func (k *block) bindCase(e *sql.Case) (ir.Expr, error) {
 			return nil, err
 		}
 		c.Whens = append(c.Whens, ir.When{Cond: cond})
-		results = append(results, result)
+		results, written = append(results, result), append(written, w.Result)
 	}
 	results[0] = ir.NullOf(types.T(types.UnknownOID))
 	if e.Else != nil {
@@ -95,6 +96,9 @@ func (k *block) bindCase(e *sql.Case) (ir.Expr, error) {
 		}
 	}
 	results, c.Typ, err = k.unify(results, "CASE")
+	if err == nil {
+		err = domainFinder{k}.checkAlternatives(written, results)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +196,7 @@ func (k *block) nullIf(e *sql.NullIf) (ir.Expr, error) {
 			value = c.Args[0].(*ir.Call).Args[0]
 		}
 		if ir.IsVolatile(value) {
-			return nil, errNondeterministic("NULLIF of a volatile value")
+			return nil, errEqualByKey("NULLIF of a volatile value")
 		}
 		return &ir.Case{Whens: []ir.When{{Cond: eq, Result: &ir.Const{Value: types.Null, Typ: value.Type()}}}, Else: value, Typ: value.Type()}, nil
 	}

@@ -38,9 +38,17 @@ func (p polymorphicDomains) of(declared types.OID) types.OID {
 }
 
 // polymorphic finds the domains on which the typed arguments of a call agree. args are the written ones, bound.
-func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args []ir.Expr) (found polymorphicDomains) {
+func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args []ir.Expr) polymorphicDomains {
+	if len(written) != len(args) {
+		return polymorphicDomains{}
+	}
+	return agreedDomains(call, args, func(i int) types.OID { return f.of(written[i]) })
+}
+
+// agreedDomains is polymorphic, given the declared type of each argument.
+func agreedDomains(call *builtin.Call, args []ir.Expr, declared func(i int) types.OID) (found polymorphicDomains) {
 	params := call.Func.Args
-	if len(written) != len(args) || len(params) == 0 {
+	if len(params) == 0 {
 		return found
 	}
 	var seen [len(found)]bool
@@ -53,7 +61,7 @@ func (f domainFinder) polymorphic(call *builtin.Call, written []sql.Expr, args [
 		if family < 0 {
 			continue
 		}
-		domain := f.of(written[i])
+		domain := declared(i)
 		if packed := call.Pack >= 0 && i >= call.Pack; array && !packed {
 			domain = catalog.DomainElement(domain)
 		}

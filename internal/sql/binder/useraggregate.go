@@ -76,11 +76,15 @@ func (k aggregateBinder) resolve(f *sql.FuncCall, args []ir.Expr) (*builtin.Aggr
 	}
 	k.b.env.Meanings.resolve(f, call, args)
 	finder := domainFinder{k.block}
-	finder.note(f, cmp.Or(def.Result.Declared(), finder.polymorphic(call, k.written(f), args).of(def.Result.Type.OID)))
+	domains := finder.polymorphic(call, k.written(f), args)
+	finder.note(f, cmp.Or(def.Result.Declared(), domains.of(def.Result.Type.OID)))
+	if !k.b.seesDomains() {
+		domains = polymorphicDomains{}
+	}
 	if args, err = routineArgs(k.block, call, args); err != nil {
 		return nil, nil, err
 	}
-	u, err := k.instantiate(def, args, call.Func.Args)
+	u, err := k.instantiate(def, args, call.Func.Args, domains)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,8 +96,14 @@ func (k aggregateBinder) resolve(f *sql.FuncCall, args []ir.Expr) (*builtin.Aggr
 }
 
 // instantiate binds the support functions of an aggregate for arguments of its declared types.
-func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, declared []types.OID) (*ir.UserAggregate, error) {
+func (k aggregateBinder) instantiate(
+	def *catalog.Function, args []ir.Expr, declared []types.OID, domains polymorphicDomains,
+) (*ir.UserAggregate, error) {
 	a := def.Aggregate
+	has := []types.OID{domains.of(a.State.Type.OID)} // the declared types of the state and the arguments
+	for _, oid := range declared {
+		has = append(has, domains.of(oid))
+	}
 	oid, err := builtin.Instantiate(a.State.Type.OID, ir.TypeOIDs(args), declared)
 	if err != nil {
 		return nil, err
@@ -114,10 +124,10 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 			final = append(final, ir.NullOf(x.Type()))
 		}
 	}
-	if u.Step, u.Strict, err = k.support(def, a.Transition, step); err != nil {
+	if u.Step, u.Strict, err = k.support(def, a.Transition, step, has); err != nil {
 		return nil, err
 	}
-	if u.Final, _, err = k.support(def, a.Final, final); err != nil {
+	if u.Final, _, err = k.support(def, a.Final, final, has); err != nil {
 		return nil, err
 	}
 	notes.Portable = !types.IsRow(oid) && computesOnShards(u.Step) && computesOnShards(u.Final)
@@ -126,7 +136,8 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 	if u.Final == nil && a.Combine.OID() != 0 && (a.Initial == nil || def.Parallel == 's') {
 		combine := &ir.UserAggregate{Initial: u.Initial}
 		ir.AggregateNotesOf(combine).Name, notes.Combine = notes.Name, combine
-		combine.Step, combine.Strict, err = k.support(def, a.Combine, []ir.Expr{state, &ir.Column{Index: 1, Typ: state.Typ, Name: "partial"}})
+		states := []ir.Expr{state, &ir.Column{Index: 1, Typ: state.Typ, Name: "partial"}}
+		combine.Step, combine.Strict, err = k.support(def, a.Combine, states, []types.OID{has[0], has[0]})
 	}
 	return u, err
 }
@@ -140,7 +151,10 @@ func computesOnShards(e ir.Expr) bool {
 }
 
 // support binds a call of a support function; nil for none. The aggregate's owner must be allowed to run it.
-func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, args []ir.Expr) (_ ir.Expr, strict bool, _ error) {
+// has holds the declared types of the arguments.
+func (k aggregateBinder) support(
+	def *catalog.Function, ref catalog.FuncRef, args []ir.Expr, has []types.OID,
+) (_ ir.Expr, strict bool, _ error) {
 	if ref.OID() == 0 {
 		return nil, false, nil
 	}
@@ -159,6 +173,7 @@ func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, arg
 	}
 	if err == nil && ir.RoutineOf(fn) != nil {
 		if err = instantiate(cat, fn, args); err == nil {
+			agreedDomains(call, args, func(i int) types.OID { return has[min(i, len(has)-1)] }).apply(k.b, ir.RoutineOf(fn), nil)
 			err = collator(k).passTo(ir.RoutineOf(fn), args)
 		}
 	}

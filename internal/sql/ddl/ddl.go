@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
@@ -87,6 +88,7 @@ type Fill struct {
 	Index      types.OID
 	Column     int16
 	Constraint string
+	Domain     types.OID // of Column in a materialized view, whose definition does not store it
 	Value      int64
 	Convert    []binder.Conversion
 	Moves      bool // converted rows may belong elsewhere, or all shards would not convert them alike
@@ -109,7 +111,7 @@ func (f Fill) Counter(after *catalog.Catalog) types.OID {
 func (f Fill) Author(cat *catalog.Catalog) types.OID {
 	rel, _ := cat.ByOID(f.Table)
 	if f.Kind == FillCheck && f.Column != 0 {
-		if d, ok := cat.DomainWithCheck(rel.Columns[f.Column-1].Domain, f.Constraint); ok {
+		if d, ok := cat.DomainWithCheck(cmp.Or(f.Domain, rel.Columns[f.Column-1].Domain), f.Constraint); ok {
 			return d.Owner
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -194,12 +195,20 @@ func byName(a, b catalog.Constraint) int { return cmp.Compare(a.Name, b.Name) }
 func (a *applier) renewDomain(d *catalog.Domain, rule Fill) error {
 	for r := range a.cat().Relations() {
 		var next *catalog.Relation
-		for i, c := range r.Columns {
+		columns, derived := r.Columns, r.Materialized() && rule.Kind != "" && a.env.Reached(protocol.ValidatedViews)
+		if derived {
+			columns = binder.WithQueryDomains(r, a.bind()).Columns
+		}
+		for i, c := range columns {
 			if c.Dropped || !slices.ContainsFunc(a.cat().DomainChain(c.Domain), func(link *catalog.Domain) bool { return link.OID == d.OID }) {
 				continue
 			}
 			if owner, ok := a.cat().DomainWithCheck(c.Domain, rule.Constraint); ok && owner.OID != d.OID {
 				return notYet("validating a constraint whose name domain "+sql.QuoteIdent(owner.Name)+" over this one uses too", "Rename one of them.")
+			}
+			if derived {
+				a.fill(Fill{Kind: rule.Kind, Table: r.OID, Column: c.Num, Constraint: rule.Constraint, Domain: c.Domain})
+				continue
 			}
 			if next == nil {
 				next = r.Clone()
