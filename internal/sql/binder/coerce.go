@@ -267,6 +267,9 @@ func precision(mods []sql.Expr) string {
 
 // cast binds arg::type.
 func (k *block) cast(e *sql.Cast) (ir.Expr, error) {
+	if err := refuseShadowedShape(e, &k.b.env); err != nil {
+		return nil, err
+	}
 	if d := FindDomain(e.Type, k.b.env.Catalog, k.b.env.SearchPath); d != nil {
 		x, err := k.castToDomain(e, d)
 		if c := (collator{k}); err == nil && d.Collation != "" && c.of(x).strength < explicitCollation {
