@@ -271,12 +271,6 @@ func errNondeterministic(what string) error {
 	return types.Errorf("0A000", "%s is not supported with a nondeterministic collation", what).WithHint("Add a COLLATE clause with a deterministic collation.")
 }
 
-// errEqualByKey is errNondeterministic for an operation that may compare a tsquery.
-func errEqualByKey(what string) error {
-	return types.Errorf("0A000", "%s is not supported with a nondeterministic collation or a tsquery", what).
-		WithHint("Add a COLLATE clause with a deterministic collation, or cast the tsquery to text.")
-}
-
 // column returns what stands for column i of a projection in comparisons. A key becomes a further
 // column, and *p another projection if the column must not be computed twice.
 func (c collator) column(p **ir.Project, i int, u use) (*ir.Column, error) {
@@ -338,15 +332,10 @@ func (c collator) distinct(n ir.Node) (ir.Node, error) {
 	return firstColumns(&ir.Distinct{Input: &ir.Sort{Input: p, Keys: sortedOn(nil, on)}, On: on}, len(cols)), nil
 }
 
-// hasNondeterministic reports whether some column has equal values with different stored forms, by its collation or as a tsquery.
 func (c collator) hasNondeterministic(cols []ir.Col) bool {
 	return slices.ContainsFunc(cols, func(col ir.Col) bool {
 		if rel, ok := c.composite(types.T(cmp.Or(types.ElemOf(col.Type.OID), col.Type.OID))); ok {
 			col.Fields = c.ofRelation(rel)
-		}
-		if holdsType(col.Type, types.TSQueryOID) {
-			c.b.collations.heed(col.Type)
-			return true
 		}
 		return col.Collation != "" && c.named(col.Collation).order.Nondeterministic || c.hasNondeterministic(col.Fields)
 	})
@@ -390,7 +379,7 @@ func (c collator) setOp(n *ir.SetOp) (ir.Node, error) {
 	case n.Op == "union":
 		return distinct, nil
 	}
-	return nil, errEqualByKey(strings.ToUpper(n.Op))
+	return nil, errNondeterministic(strings.ToUpper(n.Op))
 }
 
 // group has GROUP BY compare the keys of nondeterministic collations. Where the query reads such an
@@ -407,15 +396,15 @@ func (c collator) group(by grouping, having ir.Expr, targets []target) (ir.Expr,
 		if key == x {
 			continue
 		}
-		if by.sets != nil || holdsRows(x.Type()) {
-			return nil, errEqualByKey("grouping by sets or rows")
+		if by.sets != nil || !isSortKey(key) {
+			return nil, errNondeterministic("grouping by sets or rows")
 		}
-		var first ir.Expr
-		if !isSortKey(key) {
-			first, err = c.groupMember(x)
-		} else if first, err = c.groupMinimum(key.(*ir.Call).Args[0]); err == nil {
-			first, err = c.explicit(first, x.Type())
+		arg := key.(*ir.Call).Args[0]
+		call, err := builtin.Resolve("min", []types.OID{arg.Type().OID})
+		if err != nil {
+			return nil, err
 		}
+		first, err := c.explicit(c.shareAggregate(ir.AggCall{Agg: builtin.AggregateOf(call.Func.OID), Args: []ir.Expr{arg}, Typ: arg.Type()}), x.Type())
 		if err != nil {
 			return nil, err
 		}
@@ -432,12 +421,4 @@ func (c collator) group(by grouping, having ir.Expr, targets []target) (ir.Expr,
 		by.exprs[i], having = key, replace(having)
 	}
 	return having, nil
-}
-
-func (c collator) groupMinimum(x ir.Expr) (ir.Expr, error) {
-	call, err := builtin.Resolve("min", []types.OID{x.Type().OID})
-	if err != nil {
-		return nil, err
-	}
-	return c.shareAggregate(ir.AggCall{Agg: builtin.AggregateOf(call.Func.OID), Args: []ir.Expr{x}, Typ: x.Type()}), nil
 }

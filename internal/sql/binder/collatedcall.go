@@ -134,7 +134,7 @@ func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, erro
 // findingRow binds a search in an array of rows whose equality a nondeterministic collation decides.
 func (c collator) findingRow(u textUse, name string, args []ir.Expr) (ir.Expr, error) {
 	if u == editsElements {
-		return nil, errEqualByKey(name)
+		return nil, errNondeterministic(name)
 	}
 	keys, err := c.orderKeys("=", args[1], args[0], true)
 	if keys == nil || err != nil {

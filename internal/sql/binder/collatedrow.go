@@ -99,12 +99,9 @@ func (c collator) ofElements(x ir.Expr) []ir.Col {
 	return fields
 }
 
-// equalByKey reports whether values that are not text can be equal in spite of their stored forms: those with a tsquery, and rows,
-// or arrays of rows, with a nondeterministic collation.
+// equalByKey reports whether a nondeterministic collation within some rows, or arrays of rows, decides their equality.
 func (c collator) equalByKey(list ...ir.Expr) bool {
-	return c.b.collations.linguistic && slices.ContainsFunc(list, func(x ir.Expr) bool {
-		return holdsType(x.Type(), types.TSQueryOID) || c.hasNondeterministic(c.origin(x))
-	})
+	return c.b.collations.linguistic && slices.ContainsFunc(list, func(x ir.Expr) bool { return c.hasNondeterministic(c.origin(x)) })
 }
 
 // collated returns the fields of a row with the collations of its origin.

@@ -196,7 +196,7 @@ func (k *block) nullIf(e *sql.NullIf) (ir.Expr, error) {
 			value = c.Args[0].(*ir.Call).Args[0]
 		}
 		if ir.IsVolatile(value) {
-			return nil, errEqualByKey("NULLIF of a volatile value")
+			return nil, errNondeterministic("NULLIF of a volatile value")
 		}
 		return &ir.Case{Whens: []ir.When{{Cond: eq, Result: &ir.Const{Value: types.Null, Typ: value.Type()}}}, Else: value, Typ: value.Type()}, nil
 	}

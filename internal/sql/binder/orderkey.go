@@ -100,7 +100,7 @@ func isOrderOperator(op string) bool { return op == "<" || op == "<=" || op == "
 
 // orderKeys returns what an operator has to compare instead of two such values, or nil. With quantified, r is an array of them.
 func (c collator) orderKeys(op string, l, r ir.Expr, quantified bool) (keys []ir.Expr, err error) {
-	byElements := (op == "@>" || op == "<@" || op == "&&") && types.IsArray(l.Type().OID)
+	byElements := op == "@>" || op == "<@" || op == "&&"
 	orders := isOrderOperator(op) && (quantified || l.Type().OID != types.JSONBOID || mayCompareStrings(l, r))
 	equates := (op == "=" || op == "<>" || byElements) && c.equalByKey(l, r)
 	if !orders && !equates {
@@ -136,20 +136,6 @@ func (c collator) separately(op, schema string, l, r ir.Expr) (ir.Expr, error) {
 		return nil, err
 	}
 	return c.operator(op, "", keys[0], keys[1])
-}
-
-// groupMember returns one of a group's values, all of which have the same key.
-func (c collator) groupMember(x ir.Expr) (ir.Expr, error) {
-	args := []ir.Expr{x}
-	restore, err := c.held(args, true)
-	if err != nil {
-		return nil, err
-	}
-	least, err := c.groupMinimum(args[0])
-	if err != nil {
-		return nil, err
-	}
-	return restore(least, x.Type())
 }
 
 // held is extreme for such values. Of equal ones, the first wins.

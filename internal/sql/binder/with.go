@@ -150,7 +150,7 @@ func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 		return err
 	}
 	if !q.SetAll && (collator{k}).hasNondeterministic(cte.Columns) {
-		return errEqualByKey("a recursive UNION")
+		return errNondeterministic("a recursive UNION")
 	}
 	for i, c := range cte.Columns {
 		cte.Columns[i].Table, cte.Columns[i].Num, cte.Columns[i].Domain = 0, 0, domainFinder{k}.ofColumn(c)

@@ -198,7 +198,7 @@ func hstoreOrder(v types.Value) types.Value {
 }
 
 // tsqueryOrder stands for a tsquery: its sizes, and its nodes with the right operand first. Operators come before lexemes,
-// and their numbers, distances and checksums descend. As in PostgreSQL, weights and prefix marks do not count.
+// and their numbers, distances and checksums descend. The stored form parts queries that differ only in weights or prefixes.
 func tsqueryOrder(v types.Value) types.Value {
 	var nodes []types.Value
 	var count, length int64
@@ -220,7 +220,7 @@ func tsqueryOrder(v types.Value) types.Value {
 		}
 	}
 	add(v.AsTSQuery())
-	return types.Record([]types.Value{types.Int(count), types.Int(length), types.Record(nodes)})
+	return types.Record([]types.Value{types.Int(count), types.Int(length), types.Record(nodes), v})
 }
 
 // cubeOrder stands for a cube: its lower bounds and its upper ones, both followed by zeros, and then its dimensions.

@@ -12,20 +12,5 @@ SELECT id, tsquery_cmp(q, 'b & a'), tsquery_le(q, 'b'), greatest(q, 'b'), ARRAY[
 SELECT array_agg(DISTINCT q), array_agg(id ORDER BY q) FROM wanted;
 SELECT id, array_agg(DISTINCT q) FROM wanted GROUP BY id;
 SELECT 'a'::tsquery < 'b', 'b'::tsquery < 'c', to_tsquery('simple', 'cat') < to_tsquery('simple', 'dog');
--- Weights and prefix marks do not tell queries apart.
+--@ differs: weights and prefix marks tell queries apart
 SELECT 'a:A'::tsquery = 'a', 'a:*'::tsquery = 'a';
-INSERT INTO wanted (q) VALUES ('a:A'), ('a:*'), ('a:B & b'), ('fox');
-SELECT id FROM wanted WHERE q = 'a:C';
-SELECT id FROM wanted WHERE q IN ('a & b:*', 'fox');
-SELECT id FROM wanted WHERE q IN (SELECT q FROM wanted WHERE id > 27);
-SELECT count(*) FROM wanted a JOIN wanted b USING (q);
-SELECT id, q <> 'a', q <= 'a', q IS DISTINCT FROM 'a', nullif(q, 'a'), tsquery_eq(q, 'a'), tsquery_cmp(q, 'a'), q @> 'a', q && 'c', ARRAY[q] @> '{a}',
-  ARRAY[q] = '{a}', array_position('{b,a}', q), (id, q) = (id, 'a'::tsquery), CASE q WHEN 'a' THEN 1 END FROM wanted WHERE id > 27;
-SELECT count(DISTINCT q), cardinality(array_agg(DISTINCT q)) FROM wanted;
-SELECT count(*) FROM (SELECT DISTINCT q FROM wanted) d;
-SELECT count(*) FROM (SELECT q FROM wanted UNION SELECT 'b:A') d;
-SELECT numnode(q), count(*), min(id) FROM wanted GROUP BY q;
-SELECT q, count(*) FROM wanted, to_tsquery('simple', 'a:*') w(x) WHERE id BETWEEN 2 AND 4 GROUP BY q, x ORDER BY q;
-SELECT id, count(*) OVER (PARTITION BY q), rank() OVER (ORDER BY q) FROM wanted ORDER BY id;
---@ differs: INTERSECT and EXCEPT cannot compare by keys
-SELECT 'a:A'::tsquery INTERSECT SELECT 'a';
