@@ -65,9 +65,9 @@ func (c collator) caseCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
 }
 
 // citextKeyCall binds the key of a hidden index over citext, whose text calls lower. Like comparedKey, it folds by no locale's rules.
-// It returns nil for any other call.
+// It returns nil for any other call, and for a fragment, whose router has chosen the rules.
 func (c collator) citextKeyCall(fn *builtin.Func, args []ir.Expr) (ir.Expr, error) {
-	if fn == nil || fn.Name != builtin.SortKey || !isCallOf(args[0], builtin.LocaleCase+"lower") {
+	if fn == nil || fn.Name != builtin.SortKey || !c.appliesCollations() || !isCallOf(args[0], builtin.LocaleCase+"lower") {
 		return nil, nil
 	}
 	cast, ok := args[0].(*ir.Call).Args[0].(*ir.Cast)

@@ -52,6 +52,8 @@ func LeakproofStep(e Expr) bool {
 // totalFunctions are built-in functions that succeed for all arguments, apart from comparisons.
 var totalFunctions = []string{
 	"lower", "upper", "starts_with", "ts_match_vq", "ts_match_qv",
+	builtin.LocaleCase + "lower", builtin.LocaleCase + "upper", builtin.LocaleFolded,
+	builtin.ASCIICase + "lower", builtin.ASCIICase + "upper", builtin.ASCIISubject,
 	"jsonb_contains", "jsonb_exists", "jsonb_exists_any", "jsonb_exists_all", "jsonb_object_field", "jsonb_object_field_text",
 }
 

@@ -34,5 +34,7 @@ SELECT id FROM town WHERE name ILIKE 'ısparta%';
 --@ params %kara
 SELECT id FROM town WHERE name ILIKE $1;
 SELECT id FROM town WHERE mail > 'AB' AND mail LIKE '_' ORDER BY mail;
+INSERT INTO town VALUES (4, 'Iğdır', 'Iz');
+SELECT id FROM town WHERE lower(mail) < 'i' ORDER BY lower(mail) DESC;
 --@ session a
 DROP DATABASE diff_turkish WITH (FORCE);
