@@ -178,7 +178,7 @@ func (r relayer) prepare(l *link, o *shardRequest) (answered func(tag string)) {
 	r.Request.ID = rand.Uint64()
 	r.Heard, r.Report, r.Notices = false, relay.Report{}, nil
 	o.Relay, o.SQL, o.Once = r.Request.String(), r.Text, r.Once
-	if !r.Held {
+	if !r.IsHeld() {
 		return nil
 	}
 	l.conn.Notices() // discard those of earlier statements

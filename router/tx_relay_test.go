@@ -178,6 +178,16 @@ func TestRoutinesBesideTemporaryTables(t *testing.T) {
 		table := strings.TrimSpace(c.must("SELECT 'notes'::regclass::oid"))
 		c.gives(fmt.Sprintf("SELECT f%d(%s) FROM users WHERE id = 1", i, table), x.want+"\n")
 	}
+	c.must("CREATE TYPE mood AS ENUM ('x'); SET search_path = absent, public")
+	const long = `SELECT current_schema(), 'x'::mood, (SELECT count(*) FROM posts p WHERE p.author > u.id + g)
+		FROM users u, generate_series(1, 5000) g WHERE u.id = 1`
+	if got := strings.Count(c.must(long), "\n"); got != 5000 { // the shard refuses it after its last row
+		t.Errorf("got %d rows, want 5000", got)
+	}
+	c.must(`CREATE INDEX posts_pkey ON notes (n); CREATE FUNCTION indexed() RETURNS text LANGUAGE plpgsql AS $$
+		BEGIN RETURN pg_get_indexdef(to_regclass(lower('POSTS_PKEY'))) LIKE '%notes%'; END $$`)
+	c.gives("SELECT indexed() FROM users WHERE id = 1", "true\n")
+	c.must("DROP INDEX posts_pkey")
 	c.must("CREATE TEMP TABLE audit (what text); UPDATE users SET logins = 2 WHERE id = 2")
 	c.must("UPDATE users SET logins = 3 WHERE id = 2")
 	c.gives("SELECT count(*) FROM audit", "2\n")

@@ -214,7 +214,7 @@ func (s *statement) secureRows(ctx context.Context, res *exec.Result) (_ *exec.R
 		res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory)
 		return s.unlessOutdated(res, err)
 	}
-	if s.env.Relay != nil && s.env.Relay.Held {
+	if s.env.Relay != nil && s.env.Relay.IsHeld() {
 		if res.Rows, err = holdRelayed(ctx, res.Rows); err != nil {
 			return nil, err
 		}

@@ -57,13 +57,16 @@ func (t *tempSchema) isNamedBy(q *plan.Query) bool {
 	})
 }
 
-// names returns the names of the temporary relations, or nil if there is none.
+// names returns the names of the temporary relations and their indexes, or nil if there is none.
 func (t *tempSchema) names() (names []string) {
 	if t.store == nil {
 		return nil
 	}
 	for _, rel := range t.store.Objects().Relations() {
 		names = append(names, rel.Name)
+		for _, x := range rel.AllIndexes() {
+			names = append(names, x.Name)
+		}
 	}
 	return names
 }

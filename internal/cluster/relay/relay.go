@@ -207,6 +207,9 @@ type Call struct {
 	Notices []*types.Error
 }
 
+// IsHeld is Statement.Held for this attempt. Beside temporary relations, a lookup for any row may cause a refusal.
+func (c *Call) IsHeld() bool { return c.Held || c.Request.Temporary != nil }
+
 // HandBack returns the Refusal of a router that does not send the statement, for a reason that may pass.
 func (c *Call) HandBack(why string) error {
 	c.Heard, c.Report.Transient = true, true
