@@ -14,7 +14,8 @@ import (
 // statement has passed for the same sort key or comparison, which site numbers. Its qualified name keeps it off the shards, each
 // of which would see only some of them.
 func WatchedCubes(oid types.OID, site int) *Func {
-	return &Func{Name: "helios.watched_cubes", Kind: 'f', Volatility: 's', Strict: true, Ret: oid,
+	return &Func{
+		Name: "helios.watched_cubes", Kind: 'f', Volatility: 's', Strict: true, Ret: oid,
 		Eval: func(ctx *Context, args []types.Value) (types.Value, error) {
 			if ctx.cubes == nil {
 				ctx.cubes = map[int]*cubeWatch{}
@@ -23,7 +24,8 @@ func WatchedCubes(oid types.OID, site int) *Func {
 				ctx.cubes[site] = &cubeWatch{byDimensions: map[int][]cube{}}
 			}
 			return args[0], ctx.cubes[site].addWithin(oid, args[0])
-		}}
+		},
+	}
 }
 
 // watchedBoundsMax limits the memory of a cubeWatch, and the pairs that it compares.
