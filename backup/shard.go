@@ -179,6 +179,7 @@ func (r *shardRestorer) produce(ctx context.Context, scope shardScope, run func(
 		}
 	}
 	var count int64 // of the pieces of all tables so far, whatever the scope
+	var begun window
 	for _, t := range r.tables {
 		selection := scope.ofTable(ctx, t)
 		err := r.state.eachPiece(ctx, t.rows, func(p piece) error {
@@ -189,10 +190,15 @@ func (r *shardRestorer) produce(ctx context.Context, scope shardScope, run func(
 				r.progress.finish(number)
 				return nil
 			}
+			finish, err := begun.admit(ctx)
+			if err != nil {
+				return err
+			}
 			return run(func(ctx context.Context, conn *pgx.Conn) error {
 				err := r.send(ctx, conn, t, &selection, p)
 				if err == nil {
 					r.progress.finish(number)
+					finish()
 				}
 				return err
 			})
@@ -234,6 +240,28 @@ func (r *shardRestorer) send(ctx context.Context, conn *pgx.Conn, t shardTable, 
 		r.advance(count, count)
 	}
 	return err
+}
+
+// windowPieces is how many pieces may have begun from the oldest unfinished one on. The watermark cannot pass that
+// piece, so an interrupted restore sends them all again.
+const windowPieces = workers + workers/2
+
+// window has a channel for each of the last pieces that have begun, which is closed when it is finished.
+type window []chan struct{}
+
+// admit waits until another piece may begin. The caller calls finish once it has been sent.
+func (w *window) admit(ctx context.Context) (finish func(), err error) {
+	if len(*w) == windowPieces {
+		select {
+		case <-(*w)[0]:
+			*w = (*w)[1:]
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	finished := make(chan struct{})
+	*w = append(*w, finished)
+	return sync.OnceFunc(func() { close(finished) }), nil
 }
 
 // watermark counts the numbers from 0 on that are finished without a gap. It is safe for concurrent use.
