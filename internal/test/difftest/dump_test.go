@@ -266,7 +266,11 @@ func (s dumpSides) testCorpus(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".sql"), func(t *testing.T) {
 			source := helios.fresh(t)
 			runWithoutCleanup(t, source, path)
-			s.roundTrip(t, source, helios, "rS", "--no-owner", "--no-acl")
+			sides := s
+			if s.postgres != nil && s.postgres.standIn && createsVector.MatchString(source.run(t, "", "pg_dump", "--schema-only")) {
+				sides.postgres = nil // the stand-in has only the members that the files in testdata/dump name
+			}
+			sides.roundTrip(t, source, helios, "rS", "--no-owner", "--no-acl")
 		})
 	}
 }

@@ -18,7 +18,6 @@ BEGIN
       ALTER EXTENSION plpgsql ADD FUNCTION %1$s_out$f$, t);
   END LOOP;
   CREATE FUNCTION vector_dims(vector) RETURNS int IMMUTABLE RETURN 3;
-  CREATE FUNCTION l2_normalize(a vector) RETURNS vector IMMUTABLE RETURN a;
   CREATE FUNCTION distance(a vector, b vector) RETURNS float8 IMMUTABLE RETURN 0;
   CREATE FUNCTION either(a vector, b vector) RETURNS vector IMMUTABLE STRICT RETURN a;
   CREATE FUNCTION same(a vector, b vector) RETURNS bool IMMUTABLE RETURN true;
@@ -32,7 +31,7 @@ BEGIN
     EXECUTE format('ALTER EXTENSION plpgsql ADD OPERATOR %s (vector, vector)', op);
   END LOOP;
   FOREACH member IN ARRAY ARRAY['FUNCTION vector_dims', 'FUNCTION distance', 'FUNCTION either', 'FUNCTION same',
-    'FUNCTION l2_normalize', 'AGGREGATE avg(vector)', 'CAST (vector AS real[])'] LOOP
+    'AGGREGATE avg(vector)', 'CAST (vector AS real[])'] LOOP
     EXECUTE 'ALTER EXTENSION plpgsql ADD ' || member;
   END LOOP;
 END $$;
