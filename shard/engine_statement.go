@@ -242,6 +242,9 @@ func (s *statementRuns) open(ctx context.Context) (*readSnapshot, error) {
 // before the snapshot was opened. outdated reports a holding run that the shard itself is to repeat.
 func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining bool) (res *exec.Result, outdated bool, err error) {
 	t, q, env := s.t, s.q, s.env
+	if t.rowless = nil; !s.rows {
+		t.rowless = r
+	}
 	if s.rows && (defining || r.mayMissDefinitions()) {
 		err = r.resolveDefinitions(q, env.Params, &s.m, t.o.Info.DatabaseOID)
 	}

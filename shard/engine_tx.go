@@ -75,6 +75,7 @@ type Tx struct {
 	changed *exec.Result // the result of the last of them
 
 	last       statementContext // the context of the last statement
+	rowless    *readSnapshot    // the snapshot of that statement if it touches no stored row, or nil
 	everywhere uint64           // the version of the set of shards when it first wrote data that every shard has
 }
 

@@ -66,14 +66,17 @@ func vacuumFull(ctx context.Context, t *Tx, x *sql.Analyze, path []string) error
 
 // eraseFunction returns helios.erase; see shardproto.Erase.
 func eraseFunction(s *Shard) *builtin.Func {
-	return RouterFunction("erase", types.TextOID, []types.OID{types.TextOID}, func(ctx context.Context, a []types.Value) (types.Value, error) {
+	return txFunction("erase", types.TextOID, []types.OID{types.TextOID}, func(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+		if t.rowless != nil { // it would keep the rows that are deleted, or whose deletion is resolved, after it was opened
+			t.rowless.snap.Close()
+		}
 		var request shardproto.Erasure
 		if err := json.Unmarshal([]byte(a[0].AsText()), &request); err != nil {
 			return types.Null, types.Errorf("22023", "invalid argument of helios.erase: %w", err)
 		}
 		done, err := erase(ctx, s, request)
 		if err != nil {
-			return types.Null, sqlError(err)
+			return types.Null, err
 		}
 		text, err := json.Marshal(done)
 		return types.Text(string(text)), err

@@ -108,6 +108,22 @@ func TestVacuumFullNamesWhatKeepsRows(t *testing.T) {
 	})
 }
 
+// A router's request is a statement, whose snapshot may precede a deletion that the erasure has to wait for.
+func TestEraseOutlivesItsOwnSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openSQL(t, vfs.NewMem())
+		defer closeShard(t, db.Shard)
+		s, other := db.session(), db.session()
+		s.run("CREATE TABLE v (k int PRIMARY KEY, body text); INSERT INTO v VALUES (1, '" + leaver + "')")
+		time.AfterFunc(time.Second, func() { other.run("DELETE FROM v") })
+		s.expect(`SELECT pg_sleep(2) IS NOT NULL AND
+			helios.erase(json_build_object('tables', ARRAY['v'::regclass::bigint])::text) NOT LIKE '%snapshot%'`, "t")
+		if names := db.filesWithLeaver(t); names != nil {
+			t.Errorf("%v have deleted rows", names)
+		}
+	})
+}
+
 // A damaged store that was set aside keeps its rows until an operator deletes it.
 func TestVacuumFullNamesFilesSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
