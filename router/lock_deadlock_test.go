@@ -204,27 +204,31 @@ func TestLocksInOrder(t *testing.T) {
 }
 
 // TestWritesInTurn has a statement in a block wait for a row on the first shard: it has locked none on
-// the second by then, which the holder of that row may want next, running the same statement.
+// the second by then, which the holder of that row may want next, running the same statement. An upsert
+// locks in the order of its rows, as in PostgreSQL, so those of the first shard come first.
 func TestWritesInTurn(t *testing.T) {
 	w := newWorld(t, 2)
 	r := w.newRouter(1)
 	holder, behind, watch := w.connect(r), w.connect(r), w.connectShard(1)
 	holder.must("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (id int PRIMARY KEY, n int)")
 	holder.must("INSERT INTO u SELECT g, g FROM generate_series(1, 20) g")
+	const fill = "INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g"
+	holder.must(fill)
+	first := strings.Join(strings.Fields(watch.must("SELECT id FROM t")), ", ")
 	for _, write := range []string{
 		"UPDATE t SET n = n + 1",
 		"UPDATE t SET n = u.id FROM u WHERE u.n = t.id",
 		"DELETE FROM t",
-		"INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g ON CONFLICT (id) DO UPDATE SET n = t.n + 1",
+		fill + " ORDER BY g NOT IN (" + first + "), g ON CONFLICT (id) DO UPDATE SET n = t.n + 1",
 	} {
-		holder.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g ON CONFLICT DO NOTHING")
-		first := strings.Join(strings.Fields(watch.must("SELECT id FROM t")), ", ")
+		holder.must(fill + " ON CONFLICT DO NOTHING")
 		holder.must("BEGIN; SELECT FROM t WHERE id IN (" + first + ") FOR NO KEY UPDATE")
 		out := make(chan string, 1)
 		go func() { out <- behind.run("BEGIN; " + write + "; COMMIT") }()
 		for watch.must("SELECT count(*) FROM pg_locks WHERE NOT granted") == "0\n" {
 			time.Sleep(time.Millisecond)
 		}
+		time.Sleep(200 * time.Millisecond) // until its optimistic attempt has failed
 		if got := holder.run(write+"; COMMIT") + <-out; strings.Contains(got, "ERROR") {
 			t.Errorf("%s: %s", write, got)
 			holder.run("ROLLBACK")
