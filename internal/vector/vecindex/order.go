@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,6 +34,7 @@ type Ordered struct {
 	mu    struct {
 		sync.RWMutex
 		chunks []*chunk // ascending; the first begins at the empty key
+		heads  []uint64 // keyHead of each chunk's first key, so that a search for a chunk reads few of them
 		floor  uint64   // older snapshots may see members that were dropped
 	}
 }
@@ -109,11 +109,6 @@ func (o *Ordered) Sample(vector []float32, weight int) {
 	for d, x := range b.floats {
 		o.centre[d] += float32(weight) / float32(o.sampled) * (x - o.centre[d])
 	}
-}
-
-// position returns the index of the chunk that a key belongs in. mu or write must be held.
-func (o *Ordered) position(key []byte) int {
-	return sort.Search(len(o.mu.chunks), func(i int) bool { return o.mu.chunks[i].from > string(key) }) - 1
 }
 
 // Add adds a row version, and copies what it keeps.
@@ -324,7 +319,7 @@ func (o *Ordered) pack(c *chunk, horizon uint64) error {
 	if next[0].len() == 0 && at > 0 { // the chunk before takes over its keys
 		next = nil
 	}
-	o.mu.chunks = slices.Replace(o.mu.chunks, at, at+1, next...)
+	o.replaceChunks(at, at+1, next)
 	o.mu.Unlock()
 	bytes := -c.unpackedBytes()
 	for _, n := range next {

@@ -20,7 +20,7 @@ func NewOrderedFor(s Shape, unlisted bool, budget *Room, spill Spill) *Ordered {
 
 func newOrdered(c *coder, centre []float32, budget *Room, spill Spill) *Ordered {
 	o := &Ordered{c: c, centre: centre, cache: orderCache{budget: budget, spill: spill}}
-	o.mu.chunks = []*chunk{{}}
+	o.replaceChunks(0, 0, []*chunk{{}})
 	budget.orders.Add(1)
 	return o
 }
@@ -145,7 +145,8 @@ func (o *Ordered) Load(from io.Reader) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mu.chunks, o.mu.floor = chunks, floor
+	o.replaceChunks(0, len(o.mu.chunks), chunks)
+	o.mu.floor = floor
 	o.bare.Store(slices.ContainsFunc(chunks, (*chunk).hasBare))
 	return nil
 }

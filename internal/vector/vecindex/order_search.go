@@ -36,7 +36,8 @@ type flatMemory struct {
 	buffer       []byte    // for one further spilled blob at a time
 	records      []byte    // for the spilled fine records of one chunk
 
-	local distance.CodeQuery // see codesFor
+	local  distance.CodeQuery // see codesFor
+	probes []rangeProbe       // see prefetchRanges
 }
 
 // span is consecutive members of a run, from the start of a group.
@@ -81,6 +82,9 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 		return Found{}, nil, err
 	}
 	for i := range sel.parts {
+		if i%prefetchParts == 0 {
+			f.prefetchRanges(sel.parts[i:min(i+prefetchParts, len(sel.parts))])
+		}
 		if i+1 < len(sel.parts) {
 			sel.parts[i+1].prefetch(v.c)
 		}

@@ -42,13 +42,15 @@ func (o *Ordered) Select(ranges []KeyRange) *Selection {
 	chunks := o.mu.chunks
 	sel.floor, sel.parts = o.mu.floor, make([]part, 0, min(len(ranges), len(chunks))+1)
 	for i, r := range ranges {
-		for at := o.position(r.Lo); at < len(chunks) && !r.endsBy(chunks[at].from); at++ {
+		lo, hi := keyHead(r.Lo), keyHead(r.Hi)
+		for at := o.position(r.Lo); at < len(chunks) && (r.Hi == nil || o.compareStart(at, hi, r.Hi) < 0); at++ {
 			c := chunks[at]
 			if last := len(sel.parts) - 1; last >= 0 && sel.parts[last].chunk == c {
 				sel.parts[last].ranges = sel.parts[last].ranges[:len(sel.parts[last].ranges)+1]
 				continue
 			}
-			covered := string(r.Lo) <= c.from && (r.Hi == nil || at+1 < len(chunks) && chunks[at+1].from <= string(r.Hi))
+			reachesEnd := r.Hi == nil || at+1 < len(chunks) && o.compareStart(at+1, hi, r.Hi) <= 0
+			covered := reachesEnd && o.compareStart(at, lo, r.Lo) >= 0
 			p := part{chunk: c, ranges: ranges[i : i+1], covered: covered, amended: len(c.ends)+len(c.renewals) > 0}
 			if c.recent.len() > 0 {
 				p.added = new(c.recent)
