@@ -107,8 +107,10 @@ func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) b
 
 // entryRanges returns the key ranges of an access path in its index's entries, one for each prefix.
 func entryRanges(ctx context.Context, env *exec.Env, a *ir.Access, prefixes []exec.KeyPrefix) (out []keyRange, err error) {
+	out = make([]keyRange, 0, len(prefixes))
+	index := tablecodec.IndexPrefix(a.Index.StorageID())
 	for _, p := range prefixes {
-		r, ok, err := exec.Bounded(ctx, env, a, slices.Concat(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key))
+		r, ok, err := exec.Bounded(ctx, env, a, slices.Concat(index, p.Key))
 		if err != nil {
 			return nil, err
 		}

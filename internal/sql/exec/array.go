@@ -98,6 +98,7 @@ func newElemSet(array types.Value) *elemSet {
 	} else {
 		s.elems = make(map[string]struct{}, len(a.Elems))
 	}
+	var key []byte
 	for _, v := range a.Elems {
 		switch {
 		case v.IsNull():
@@ -105,7 +106,8 @@ func newElemSet(array types.Value) *elemSet {
 		case s.ints != nil:
 			s.ints[v.AsInt()] = struct{}{}
 		default:
-			s.elems[string(types.AppendKey(nil, v, false, false))] = struct{}{}
+			key = types.AppendKey(key[:0], v, false, false)
+			s.elems[string(key)] = struct{}{}
 		}
 	}
 	return s

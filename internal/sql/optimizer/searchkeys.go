@@ -139,6 +139,9 @@ func (l *lifter) restrictedBy(j *ir.Join, distance ir.Expr) ir.Node {
 		return j.Left
 	}
 	in := &ir.SubPlan{Kind: ir.AnyPlan, Op: "=", Left: []ir.Expr{k.Left}, Fns: []*builtin.Func{k.Eq}, Plan: keys, Typ: ir.BoolType}
+	if uniqueOn(keys.Input, []int{0}) {
+		in.Plan = keys.Input
+	}
 	list, ok := l.inArray(in).(*ir.AnyAll)
 	if !ok {
 		return j.Left
