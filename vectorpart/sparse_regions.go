@@ -18,9 +18,6 @@ import (
 const (
 	// sparseShare is the share of the held-out queries that exceed the upper bound.
 	sparseShare = 0.005
-	// productMargin widens the upper bound for the inner product, where the test for dense clusters already sends 2
-	// % of the searches to all cells.
-	productMargin = 1.75
 	// predictors is the number of inputs of the regression, its constant included.
 	predictors = 7
 	// ridge regularizes the regression, whose inputs are strongly correlated.
@@ -65,10 +62,6 @@ func scaledDistance(metric distance.Metric, q []float32, d float64) float64 {
 // ceilings fits one ceiling for each of calibratedKs. It returns nil if the trials do not determine
 // them, as when most rows are equal.
 func (l *calibrator) ceilings(m *model, trials []trial) (out []ceiling) {
-	margin := 1.0
-	if l.set.Metric == distance.InnerProduct {
-		margin = productMargin
-	}
 	for _, k := range slices.Backward(calibratedKs) {
 		var xs [][predictors]float64
 		var ys []float64
@@ -78,7 +71,7 @@ func (l *calibrator) ceilings(m *model, trials []trial) (out []ceiling) {
 				xs, ys = append(xs, m.predictorsOf(t.queryView)), append(ys, y)
 			}
 		}
-		c, ok := fitCeiling(xs, ys, margin)
+		c, ok := fitCeiling(xs, ys)
 		switch {
 		case !ok && len(out) == 0:
 			return nil
@@ -92,9 +85,9 @@ func (l *calibrator) ceilings(m *model, trials []trial) (out []ceiling) {
 }
 
 // fitCeiling fits ys as a linear function of xs by ridge regression, and turns the fit into an upper bound: it
-// raises the constant by margin times the residual that sparseShare of the points exceed. ok is false if there are
+// raises the constant by the residual that sparseShare of the points exceed. ok is false if there are
 // too few points or no finite solution.
-func fitCeiling(xs [][predictors]float64, ys []float64, margin float64) (c ceiling, ok bool) {
+func fitCeiling(xs [][predictors]float64, ys []float64) (c ceiling, ok bool) {
 	n := len(ys)
 	if n < 10*predictors {
 		return c, false
@@ -114,7 +107,7 @@ func fitCeiling(xs [][predictors]float64, ys []float64, margin float64) (c ceili
 	for i := range xs {
 		residuals[i] = ys[i] - c.at(xs[i])
 	}
-	c[0] += margin * quantile(residuals, 1-sparseShare)
+	c[0] += quantile(residuals, 1-sparseShare)
 	return c, !slices.ContainsFunc(c[:], func(w float64) bool { return !(math.Abs(w) <= math.MaxFloat32) })
 }
 

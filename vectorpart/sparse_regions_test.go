@@ -43,6 +43,7 @@ func TestRecallAfterDeletes(t *testing.T) {
 		{"topics", distance.InnerProduct, vectordata.Topics(n+300, 16, 40, 0.4), false},
 		{"wide topics", distance.L2, vectordata.Topics(n+300, 128, 40, 0.6), true},
 		{"images", distance.L2, vectordata.Images(n+300, 0).Rows, false},
+		{"images", distance.InnerProduct, vectordata.Images(n+300, 0).Rows, false},
 	} {
 		rows := x.all[:n]
 		p, _ := placedBy(t, x.metric, rows, 3)
