@@ -9,7 +9,7 @@ import (
 type Options struct {
 	Barriers   bool                // the plan has security barriers
 	Partitions *PartitionExpansion // nil unless the plan has partitioned tables to expand
-	Sizes      SizeClasses         // what estimates assume for parameters in LIMIT and OFFSET
+	Sizes      SizeClasses         // what estimates assume for LIMIT, OFFSET and bounds that vary by execution
 }
 
 // Optimize rewrites a bound plan and chooses its paths. It changes the plan's common table

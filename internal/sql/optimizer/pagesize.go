@@ -62,7 +62,8 @@ func SizeClass(v types.Value) types.Value {
 	return types.Int(class)
 }
 
-// SizeClasses are the classes of a statement's PageArguments, by the Key of the normalized expression.
+// SizeClasses are the classes of a statement's PageArguments, and the values that stand for the classes of its JoinedRanges,
+// by the Key of the normalized expression.
 type SizeClasses map[string]*ir.Const
 
 // assumed returns a limit as estimates take it, with classes in the place of its arguments.

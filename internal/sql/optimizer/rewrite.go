@@ -40,6 +40,7 @@ type rewriter struct {
 	routed     bool                // a router asks
 	barriers   bool                // the plan has security barriers
 	partitions *PartitionExpansion // nil unless the plan has partitioned tables to expand
+	sizes      SizeClasses         // for the keys of a search's joins
 	initPlans  []*ir.SubPlan       // what liftSubqueries has taken out
 }
 
@@ -48,7 +49,7 @@ func newRewriter(env *binder.Env, w *ir.Budget, o Options) *rewriter {
 	e.avoid, e.budget = env.Avoid, w
 	return &rewriter{
 		passes: passes, estimates: e, budget: w, folder: binder.Folder{Functions: env.Builtin, Budget: w},
-		routed: env.Spread || env.Routed, barriers: o.Barriers, partitions: o.Partitions,
+		routed: env.Spread || env.Routed, barriers: o.Barriers, partitions: o.Partitions, sizes: o.Sizes,
 	}
 }
 

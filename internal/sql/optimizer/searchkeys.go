@@ -120,7 +120,7 @@ func (l *lifter) restrictedBy(j *ir.Join, distance ir.Expr) ir.Node {
 		return j.Left
 	}
 	k, e := j.Keys[at], newEstimator(l.estimates.cat)
-	e.budget = l.budget
+	e.budget, e.sizes = l.budget, l.sizes
 	column := []ir.Col{{Name: "key", Type: k.Right.Type()}}
 	keys := &ir.Distinct{Input: &ir.Project{Input: e.withoutIdleConditions(j.Right), Exprs: []ir.Expr{k.Right}, Columns: column}}
 	count := e.node(j.Right).Rows

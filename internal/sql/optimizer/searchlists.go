@@ -71,7 +71,7 @@ func membership(s *ir.SubPlan) *ir.SubPlan {
 // and whether no row can make it fail: it will run even if the search needs none of it.
 func (l *lifter) fewKeys(keys ir.Node) bool {
 	e, ok := newEstimator(l.estimates.cat), true
-	e.budget = l.budget
+	e.budget, e.sizes = l.budget, l.sizes
 	ir.EachNode(keys, func(n ir.Node) bool {
 		ir.EachExpr(n, func(x ir.Expr) { ok = ok && infallible(x) })
 		switch n := n.(type) {

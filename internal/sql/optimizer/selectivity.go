@@ -141,6 +141,9 @@ func (e *estimator) shareCall(n ir.Node, c *ir.Call) float64 {
 	if !ok {
 		return e.shareOfColumns(n, c)
 	}
+	if isRangeOperator(op) {
+		value = e.sizes.assumedBound(value)
+	}
 	t := e.column(n, i)
 	var known types.Value
 	if k, is := value.(*ir.Const); is {

@@ -71,7 +71,7 @@ func (q *Query) stamped(cat *catalog.Catalog, variantBytes *atomic.Int64) *Query
 func (v *variants) stamped(cat *catalog.Catalog, bytes *atomic.Int64) *variants {
 	out := &variants{
 		planner: v.planner, bound: *v.bound.stamped(cat, bytes),
-		deciding: v.deciding, dominant: v.dominant, sizes: v.sizes, guards: v.guards, scans: v.scans,
+		deciding: v.deciding, dominant: v.dominant, sizes: v.sizes, ranges: v.ranges, guards: v.guards, scans: v.scans,
 	}
 	out.planner.env.Catalog, out.planner.variantBytes = cat, bytes
 	v.mu.Lock()

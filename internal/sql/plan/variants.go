@@ -3,6 +3,7 @@ package plan
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type variants struct {
 	deciding []ir.Expr // switches and skewed parameters
 	dominant []optimizer.Dominant
 	sizes    []ir.Expr // arguments of LIMIT and OFFSET
+	ranges   []optimizer.JoinedRange
 	guards   []optimizer.IndexGuard
 	scans    []*ir.Scan // of partitioned tables, if values at execution prune them further
 
@@ -60,7 +62,7 @@ func (p *planner) planGeneric(q *Query) error {
 		return p.planAllLeaves(q)
 	}
 	deciding, sizes := optimizer.SwitchesOf(q.Root), optimizer.PageArguments(q.Root)
-	if len(deciding)+len(sizes) == 0 && len(q.ParamTypes) == 0 {
+	if len(deciding)+len(sizes) == 0 && len(q.ParamTypes) == 0 && !optimizer.SortsByDistance(q.Root) {
 		return p.planAllLeaves(q)
 	}
 	bound := q.unshared()
@@ -73,11 +75,13 @@ func (p *planner) planGeneric(q *Query) error {
 	}
 	guards := optimizer.IndexGuardsOf(p.env.Catalog, bound.Root, bound.Relations)
 	deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...)
-	if len(deciding)+len(sizes)+len(guards)+len(dominant) > 0 {
+	ranges := optimizer.JoinedRanges(p.env.Catalog, q.Root)
+	if len(deciding)+len(sizes)+len(guards)+len(dominant)+len(ranges) > 0 {
 		if q.variants == nil {
 			q.variants = p.newVariants(bound)
 		}
-		q.variants.deciding, q.variants.sizes, q.variants.guards, q.variants.dominant = deciding, sizes, guards, dominant
+		v := q.variants
+		v.deciding, v.sizes, v.guards, v.dominant, v.ranges = deciding, sizes, guards, dominant, ranges
 	}
 	return nil
 }
@@ -133,13 +137,14 @@ func (q *Query) Bytes() int64 {
 // that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
 // unless that is a sketch.
 func (q *Query) Pruned(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
-	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards)+len(v.dominant) > 0 {
+	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards)+len(v.dominant)+len(v.ranges) > 0 {
 		key, values, ok := v.outcomes(eval)
 		key, dominant := v.dominantValues(key, eval)
+		key, bounds := v.rangeClasses(key, eval)
 		key, guards := v.guardsThatHold(key, eval)
-		if ok && len(values)+len(guards)+len(dominant) > 0 {
+		if ok && len(values)+len(guards)+len(dominant)+len(bounds) > 0 {
 			var err error
-			if q, err = v.forOutcomes(key, values, dominant, guards, functions); err != nil {
+			if q, err = v.forOutcomes(key, values, dominant, bounds, guards, functions); err != nil {
 				return nil, err
 			}
 		}
@@ -185,17 +190,47 @@ func (v *variants) dominantValues(key []byte, eval func(ir.Expr) (types.Value, e
 			key = append(key, 0)
 			continue
 		}
-		stored, kept := types.AppendRow(nil, typ, types.Row{value}), make(types.Row, 1) // the value may point into the client's message
-		if _, err := types.DecodeRow(kept, stored, typ, nil); err != nil {
+		if value, err = copyValue(value, typ[0]); err != nil {
 			key = append(key, 0)
 			continue
 		}
-		if key = append(append(key, 1), stored...); given == nil {
+		if key = types.AppendRow(append(key, 1), typ, types.Row{value}); given == nil {
 			given = optimizer.Outcomes{}
 		}
-		given[ir.Key(d.Param)] = &ir.Const{Value: kept[0], Typ: typ[0]}
+		given[ir.Key(d.Param)] = &ir.Const{Value: value, Typ: typ[0]}
 	}
 	return key, given
+}
+
+// copyValue returns a value that a plan may keep. The original may point into the client's message.
+func copyValue(value types.Value, t types.Type) (types.Value, error) {
+	kept, typ := make(types.Row, 1), []types.Type{t}
+	_, err := types.DecodeRow(kept, types.AppendRow(nil, typ, types.Row{value}), typ, nil)
+	return kept[0], err
+}
+
+// rangeClasses returns the bounds of the joined ranges in one execution, and appends their classes to the key of its plan.
+// If a bound fails, it returns none, and appends classes that no range has.
+func (v *variants) rangeClasses(key []byte, eval func(ir.Expr) (types.Value, error)) (_ []byte, bounds optimizer.SizeClasses) {
+	if len(v.ranges) == 0 {
+		return key, nil
+	}
+	start, bounds := len(key), optimizer.SizeClasses{}
+	for _, r := range v.ranges {
+		values := make([]types.Value, len(r.Bounds))
+		for i, bound := range r.Bounds {
+			value, err := eval(bound)
+			if err == nil {
+				values[i], err = copyValue(value, bound.Type())
+			}
+			if err != nil {
+				return append(key[:start], slices.Repeat([]byte{math.MaxUint8}, len(v.ranges))...), nil
+			}
+		}
+		r.Assume(bounds, values)
+		key = append(key, r.Class(v.planner.env.Catalog, values))
+	}
+	return key, bounds
 }
 
 // guardsThatHold returns the index guards of one execution, and appends their numbers to the key of its plan.
@@ -208,21 +243,23 @@ func (v *variants) guardsThatHold(key []byte, eval func(ir.Expr) (types.Value, e
 	return key, guards
 }
 
-// forOutcomes returns the plan for what outcomes, dominantValues and guardsThatHold have computed.
+// forOutcomes returns the plan for what outcomes, dominantValues, rangeClasses and guardsThatHold have computed.
 func (v *variants) forOutcomes(
-	key []byte, values []types.Value, dominant optimizer.Outcomes, guards []optimizer.IndexGuard, functions *builtin.Context,
+	key []byte, values []types.Value, dominant optimizer.Outcomes, bounds optimizer.SizeClasses, guards []optimizer.IndexGuard,
+	functions *builtin.Context,
 ) (*Query, error) {
 	return v.plan(key, outcomesWeight, functions, func(p *planner, q *Query) error {
 		given := optimizer.Outcomes{}
 		maps.Copy(given, dominant)
-		for i, e := range v.deciding { // the value may point into the client's message
-			kept, typ := make(types.Row, 1), []types.Type{e.Type()}
-			if _, err := types.DecodeRow(kept, types.AppendRow(nil, typ, values[i:i+1]), typ, nil); err != nil {
+		for i, e := range v.deciding {
+			value, err := copyValue(values[i], e.Type())
+			if err != nil {
 				return err
 			}
-			given[ir.Key(e)] = &ir.Const{Value: kept[0], Typ: e.Type()}
+			given[ir.Key(e)] = &ir.Const{Value: value, Typ: e.Type()}
 		}
 		q.Root, q.sizes = optimizer.WithIndexGuards(given.InPlan(q.Root), guards), make(optimizer.SizeClasses, len(v.sizes))
+		maps.Copy(q.sizes, bounds)
 		constants := binder.Folder{Functions: p.env.Builtin, Budget: p.budget}
 		for i, e := range v.sizes {
 			q.sizes[ir.Key(constants.Fold(given.InExpr(e)))] = &ir.Const{Value: values[len(v.deciding)+i], Typ: e.Type()}
