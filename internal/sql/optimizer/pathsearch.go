@@ -289,6 +289,9 @@ func (s *search) filter(n *ir.Filter, want demand) path {
 	if _, ranks := n.Input.(*ir.WindowAgg); ranks || ir.HasSubPlan(n.Cond) {
 		share = max(share, shareGuessedMin)
 	}
+	if p, ok := s.searchThrough(n, want, share); ok {
+		return p
+	}
 	below := want.filtered(share)
 	if ir.IsVolatile(n.Cond) {
 		below = below.unordered()
@@ -334,14 +337,14 @@ func (s *search) sort(n *ir.Sort, want demand) path {
 	} else if p.site == allShards {
 		p = inShares(p, own, s.share)
 	}
-	readsAll := !p.remote() && p.sorted == 0
+	readsAll, filtersItself := !p.remote() && p.sorted == 0, testsRowSubqueries(p.node)
 	if p = s.withSortCost(p, own); !p.single() {
 		p = p.arrived()
 	}
 	p.node = &ir.Sort{Input: p.node, Keys: n.Keys, Bound: own.bound}
 	if own.bound != nil {
 		plain := p.node
-		if !passesBound(n.Input) {
+		if !passesBound(n.Input) && !filtersItself {
 			p = s.overFetched(&ir.Sort{Input: n.Input, Keys: n.Keys}, ir.Widen{Key: n.Keys[0], Bound: own.bound}, p, own.rows)
 		}
 		if readsAll && p.node == plain && ir.Pushable(own.bound) {

@@ -13,7 +13,7 @@ func Of(scan *ir.Scan, evaluate func(ir.Expr) (types.Value, error)) []Term {
 	if scan.Filter == nil {
 		return nil
 	}
-	r := reader{scan, evaluate}
+	r := reader{scan: scan, evaluate: evaluate}
 	return slices.DeleteFunc(r.implied(scan.Filter), func(t Term) bool { return t.Field.Column < 0 })
 }
 
@@ -71,6 +71,7 @@ func anyOf(alternatives ...conjunction) (out conjunction) {
 type reader struct {
 	scan     *ir.Scan
 	evaluate func(ir.Expr) (types.Value, error)
+	members  []operand // of the enclosing subqueries; they are the columns after the scan's
 }
 
 // constant returns the value of an expression that is the same for all rows, and whose evaluation has no effect.
@@ -131,6 +132,8 @@ func (r reader) implied(cond ir.Expr) (out conjunction) {
 		if e.Op == "=" && !e.All && ir.RoutineOf(e.Fn) == nil {
 			return r.impliedByAny(e)
 		}
+	case *ir.SubPlan:
+		return r.impliedBySubquery(e)
 	case *ir.Call:
 		if ir.RoutineOf(e.Fn) == nil && len(e.Args) >= 2 {
 			return r.impliedByCall(e)

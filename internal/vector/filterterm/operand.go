@@ -13,7 +13,7 @@ import (
 type operand struct {
 	field Field
 	form  form
-	typ   types.OID // of the field's values, in the forms stored and printed
+	typ   types.OID // of the field's values, in the forms stored, printed and element
 }
 
 // form is how an operand presents its field.
@@ -24,6 +24,7 @@ const (
 	printed              // the text of a column of another type
 	document             // JSON
 	scalar               // the text that ->> makes of JSON
+	element              // one element of an array column
 )
 
 // castTargets are the types whose input functions depend on no setting.
@@ -38,6 +39,9 @@ func (r reader) operandOf(e ir.Expr) (o operand, ok bool) {
 	case *ir.Once:
 		return r.operandOf(e.Arg)
 	case *ir.Column:
+		if member := e.Index - len(r.scan.Attrs); member >= 0 {
+			return r.members[member], true
+		}
 		o = operand{field: Field{Column: r.scan.Attrs[e.Index]}, typ: e.Typ.OID}
 		if isJSON(o.typ) {
 			o.field.json, o.form = true, document
@@ -144,8 +148,9 @@ var exactKinds = []types.Kind{types.KindBool, types.KindNumeric, types.KindFloat
 
 // keyOf returns a key that each row has in which the operand equals a value of a type.
 func (o operand) keyOf(typ types.OID, v types.Value) (_ Key, ok bool) {
+	sameKeys := ir.EqualByKey(o.typ, typ) || o.typ == typ && slices.Contains(exactKinds, v.Kind())
 	switch {
-	case o.form == stored && (ir.EqualByKey(o.typ, typ) || o.typ == typ && slices.Contains(exactKinds, v.Kind())):
+	case (o.form == stored || o.form == element) && sameKeys:
 		return valueKey(v), true
 	case o.form == printed && isText(typ): // a text that the type cannot read gives Unknown, which excludes no match
 		return Field{cast: o.typ}.textKey(v.AsText()), true
