@@ -54,3 +54,21 @@ func TestListMembersBehindPolicy(t *testing.T) {
 		t.Errorf("got %s, want 2", got)
 	}
 }
+
+// TestListMembersOutliveRow has a search's subquery remember its result for a list, and reuse that for another row.
+func TestListMembersOutliveRow(t *testing.T) {
+	w := newWorld(t, 1)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE v (id int PRIMARY KEY, a text, tags text[], b text, e vector(2))")
+	c.must(`INSERT INTO v SELECT g, repeat('z', g % 40), '{aa}', repeat('z', 40 - g % 40), ARRAY[g, 0]::vector
+		FROM generate_series(1, 50) g`)
+	for _, filter := range []string{
+		"(SELECT x FROM unnest(tags) x LIMIT 1) = 'aa'",
+		"ARRAY(SELECT x FROM unnest(tags) x) = '{aa}'",
+		"'aa' LIKE ANY (SELECT x FROM unnest(tags) x)",
+	} {
+		if got := c.must("SELECT count(*) FROM (SELECT FROM v WHERE " + filter + " ORDER BY e <-> '[0,0]' LIMIT 99) s"); got != "50\n" {
+			t.Errorf("%s passes %s rows of 50", filter, got)
+		}
+	}
+}

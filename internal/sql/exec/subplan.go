@@ -82,6 +82,7 @@ type subPlan struct {
 	args, left []evaluator
 	types      []types.Type // of args
 	known      map[string]*subRows
+	frames     types.Keeper
 	mem        account          // of its rows
 	held       int64            // by all that is known
 	sight      *foresight       // nil if the plan needs none
@@ -144,6 +145,9 @@ func (s *subPlan) run(env *Env, row types.Row) (*subRows, error) {
 	}
 	if err := interrupted(env.run.ctx); err != nil {
 		return nil, err
+	}
+	for i, v := range frame { // a remembered result may point into it, and a scan's filter gets rows that the scan reuses
+		frame[i] = s.frames.Keep(v)
 	}
 	in := env.inFrame(frame)
 	if s.sight != nil {
