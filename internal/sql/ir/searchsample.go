@@ -57,7 +57,7 @@ func (s *Scan) SearchSQL() (text string, args []Expr, ok bool) {
 	float := types.T(types.Float8OID)
 	by := &Call{Fn: op.Fn, Op: k.Op, Args: []Expr{k.Key, k.Query}, Typ: float}
 	for _, e := range []Expr{by, k.K, s.Filter} {
-		if e != nil && (NeedsRouter(e) || AnyExpr(e, CallsRoutine)) {
+		if e != nil && (!PushableCondition(WithoutOuter(e)) || AnyExpr(e, runsRoutine)) {
 			return "", nil, false
 		}
 	}
@@ -65,6 +65,17 @@ func (s *Scan) SearchSQL() (text string, args []Expr, ok bool) {
 	sorted := &Sort{Input: rows, Keys: []SortKey{{Expr: &Column{0, float, "distance"}}}}
 	text, args, err = printFragment(&Limit{Input: sorted, Count: k.K}, nil)
 	return text, args, err == nil
+}
+
+// runsRoutine is CallsRoutine, and also holds for a subquery with such a call anywhere in its plan.
+func runsRoutine(e Expr) (found bool) {
+	if sub, ok := e.(*SubPlan); ok {
+		EachNode(sub.Plan, func(n Node) bool {
+			EachExpr(n, func(x Expr) { found = found || AnyExpr(x, runsRoutine) })
+			return !found
+		})
+	}
+	return found || CallsRoutine(e)
 }
 
 // CallsRoutine reports whether e itself, without regard to its arguments, is a call of a user's routine.
