@@ -29,28 +29,30 @@ const (
 )
 
 // BenchmarkDisks counts searches a second while each shard has -rows rows, -memory, and a disk of -iops reads a second.
-// The table is spread by the hash of its tenants, which are equally large. Its files are kept out of the page cache, as
-// if they were far larger than it. The disks leave the processors idle, so the rates are those of separate machines.
-// It needs a Docker engine, and TMPDIR on a disk.
+// The table is spread by the hash of its tenants, which are equally large, or by vector. Its files are kept out of the page
+// cache, as if they were far larger than it. The disks leave the processors idle, so the rates are those of separate
+// machines. It needs a Docker engine, and TMPDIR on a disk.
 //
 //	go test ./bench/search -v -run - -bench Disks -benchtime 3x -timeout 0 -rows 40000 -memory 256MB -warmup 200 -clients 16
 func BenchmarkDisks(b *testing.B) {
 	chart := plot{xLabel: "shards", yLabel: "searches a second, relative to one shard", relative: true}
 	first := map[string]diskResult{}
 	for _, shards := range []int{1, 2, 4, 8} {
-		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			for _, w := range diskWorks(b, shards) {
-				b.Run("work="+w.name, func(b *testing.B) {
-					r := observeOnDisks(b, w.workload)
-					if _, ok := first[w.name]; !ok {
-						first[w.name] = r
-					}
-					b.ReportMetric(r.rate/first[w.name].rate, "rate-ratio")
-					b.ReportMetric(r.reads/first[w.name].reads, "reads-ratio")
-					chart.add(w.label, point{float64(shards), r.rate})
-				})
-			}
-		})
+		for placement := range strings.SplitSeq(*placements, ",") {
+			b.Run(fmt.Sprint("shards=", shards, "/by=", placement), func(b *testing.B) {
+				for _, w := range diskWorks(b, shards, placement) {
+					b.Run("work="+w.name, func(b *testing.B) {
+						r := observeOnDisks(b, w.workload)
+						if _, ok := first[w.label]; !ok {
+							first[w.label] = r
+						}
+						b.ReportMetric(r.rate/first[w.label].rate, "rate-ratio")
+						b.ReportMetric(r.reads/first[w.label].reads, "reads-ratio")
+						chart.add(w.label, point{float64(shards), r.rate})
+					})
+				}
+			})
+		}
 	}
 	chart.save(b, "disks.svg")
 }
@@ -61,33 +63,47 @@ type diskWork struct {
 	*workload
 }
 
-// diskWorks starts and loads a cluster of primaries, and returns its searches of a tenant and of all rows.
-func diskWorks(b *testing.B, shards int) []diskWork {
+const diskSearch = "SELECT id, body FROM %s %s ORDER BY v <=> $1 LIMIT %d"
+
+// diskWorks starts and loads a cluster of primaries. It returns its searches of all rows and, by hash, those of a tenant.
+func diskWorks(b *testing.B, shards int, placement string) (works []diskWork) {
 	slow := fmt.Sprintf("BENCH_LIMITS=--device-read-iops=%s:%d", deviceOf(b, os.TempDir()), *iops)
 	cluster := startContainers(b, dirOfPrimaries(b, b.TempDir(), shards), shards, slow)
 	cluster.clients = *clients * shards
-	t := &table{side: "hash", server: cluster.server, data: newDataset(b), loaded: true}
-	conn := cluster.connect(b)
+	t := &table{side: placement, server: cluster.server, data: newDataset(b), loaded: true}
+	if t.data.rows *= shards; placement == "vector" {
+		t.load(b)
+	} else {
+		works = append(works, diskWork{"tenant", "one tenant", loadTenants(b, t, shards)})
+	}
+	all := t.prepare(b, fmt.Sprintf(diskSearch, t.name(), "", limit), func(n int) [][]byte {
+		return [][]byte{encodeVector(t.data.query(1e7 + n))}
+	})
+	works = append(works, diskWork{"all", "all rows, by " + placement, all})
+	for range 2 { // the first searches have the order built, and the next fill the caches
+		for _, w := range works {
+			w.run(b, w.next, *warmup*shards)
+			w.next += *warmup * shards
+		}
+		cluster.awaitIdle(b)
+	}
+	return works
+}
+
+// loadTenants creates, fills and indexes a table that is spread by tenant, and returns the searches of a tenant.
+func loadTenants(b *testing.B, t *table, shards int) *workload {
+	conn := t.server.connect(b)
 	execute(b, conn, fmt.Sprintf(`CREATE TABLE bench_hash (id bigint, tenant bigint, body text, v vector(%d), PRIMARY KEY (id, tenant))
 		WITH (helios.strategy = 'hash', helios.shard_key = 'tenant')`, t.data.dims), "CREATE INDEX ON bench_hash (tenant)")
 	tenants := equalTenants(b, conn, shards)
-	copyRows(b, conn, "COPY bench_hash FROM STDIN (FORMAT binary)", shards**rows, func(n int) [][]byte {
+	copyRows(b, conn, "COPY bench_hash FROM STDIN (FORMAT binary)", t.data.rows, func(n int) [][]byte {
 		fields := t.data.fields(n)
 		return [][]byte{fields[0], encodeInt(tenants[n%len(tenants)]), fields[3], fields[5]}
 	})
 	t.index(b, conn)
-	text := fmt.Sprintf("SELECT id, body FROM bench_hash %%s ORDER BY v <=> $1 LIMIT %d", limit)
-	own := t.prepare(b, fmt.Sprintf(text, "WHERE tenant = $2"), func(n int) [][]byte {
+	return t.prepare(b, fmt.Sprintf(diskSearch, t.name(), "WHERE tenant = $2", limit), func(n int) [][]byte {
 		return [][]byte{encodeVector(t.data.query(n)), encodeInt(tenants[n*7919%len(tenants)])}
 	})
-	all := t.prepare(b, fmt.Sprintf(text, ""), func(n int) [][]byte { return [][]byte{encodeVector(t.data.query(1e7 + n))} })
-	for range 2 { // the first searches have the order built, and the next fill the caches
-		own.run(b, own.next, *warmup*shards)
-		own.next += *warmup * shards
-		all.warm(b)
-		cluster.awaitIdle(b)
-	}
-	return []diskWork{{"tenant", "one tenant", own}, {"all", "all rows", all}}
 }
 
 var askedShard = regexp.MustCompile(`Shard \d+: requests`)
