@@ -46,6 +46,7 @@ func SquaresAtLeast(dst, q []float32, rough []int8, scales, norms []float32) (le
 	// What q has lost, e, changes the square by 2e·v at most, and that is within |e|/|q| of |q|² + |v|².
 	// Where the length of q underflows, its longest element tells.
 	share := math.Sqrt(float64(s.lost) / max(float64(length)/float64(s.scale)/float64(s.scale), roughSteps*roughSteps))
+	share += float64(len(q)) * 0x1p-26 // the rounding of length, whose kernels keep four sums at least
 	t := roughTerms{
 		slack:   float32(s.sizes) * 0.5001, // each element of v is half a step off at most, and rounded
 		product: 2 * s.scale, length: length, short: 1 - 1e-5 - float32(share), least: math.MaxFloat32, sum: s.sum,
