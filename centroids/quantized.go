@@ -2,7 +2,10 @@ package centroids
 
 import (
 	"math"
+	"slices"
 	"sync"
+
+	"github.com/viterin/vek/vek32"
 
 	"github.com/heliosdb/helios/distance"
 )
@@ -33,13 +36,12 @@ func (z *quantized) fill(s *Set) {
 	}
 }
 
-// nearSquares is like squares, but may return only a lower bound for a centroid that is farther than the n-th
-// nearest by more than q.slack. It also returns the n-th least squared distance.
-func (q query) nearSquares(n int) (_ []float64, nth float64) {
+// nearSquares is like squares, but may omit a centroid that is farther than the n-th nearest by more than q.slack. It
+// also returns the indexes of the others, or nil if it omits none.
+func (q query) nearSquares(n int) (squares []float64, cells []int32) {
 	s, z := q.set, q.set.bytes
 	if z == nil || 4*n > len(s.Cells) || !moderate(q.scale) || !moderate(math.Sqrt(q.norm)) || !moderate(s.longest) {
-		squares := q.squares()
-		return squares, nthSmallest(squares, n)
+		return q.squares(), nil
 	}
 	z.once.Do(func() { z.fill(s) })
 	bounds, squares, scaled := q.buffers(z.stride)
@@ -47,20 +49,32 @@ func (q query) nearSquares(n int) (_ []float64, nth float64) {
 		scaled[i] = x * float32(q.scale)
 	}
 	distance.SquaresAtLeast(bounds, scaled, z.steps, z.scales, z.norms)
-	for i, bound := range bounds {
-		squares[i] = float64(bound)
-	}
-	refined := make([]float64, 0, 128) // mostly on the stack
-	refine := func(above, upTo float64) (greatest float64) {
+	squares, cells = squares[:0], q.scratch.cells[:0]
+	refine := func(above, upTo float64) {
 		for i, bound := range bounds {
 			if float64(bound) <= upTo && above < float64(bound) {
-				squares[i] = q.norm - 2*q.scale*float64(distance.Dot(q.v, s.Cells[i].Centroid)) + s.norms[i]
-				greatest, refined = max(greatest, squares[i]), append(refined, squares[i])
+				cells = append(cells, int32(i))
 			}
 		}
-		return greatest
+		for _, i := range cells[len(squares):] {
+			dot := distance.Dot(q.v, s.packed[int(i)*s.stride:][:s.Dims])
+			squares = append(squares, q.norm-2*q.scale*float64(dot)+s.norms[i])
+		}
 	}
-	first := nthSmallest(squares, n)
-	refine(first, refine(math.Inf(-1), first)+2*q.slack)
-	return squares, nthSmallest(refined, n) // all other bounds are above n of these
+	first := q.scratch.aboveLeast(bounds, n)
+	refine(math.Inf(-1), first)
+	refine(first, nthSmallest(squares, n)+2*q.slack)
+	q.scratch.cells = cells
+	return squares, cells
+}
+
+// aboveLeast returns a number that n of the values do not exceed, and usually few more. It is the n-th least of the
+// minima of some groups of them, which are much cheaper to find than the n least values.
+func (m *scratch) aboveLeast(values []float32, n int) float64 {
+	groups := min(max(2*n, 64), len(values))
+	m.minima = append(m.minima[:0], values[:groups]...)
+	for part := range slices.Chunk(values[groups:], groups) {
+		vek32.Minimum_Inplace(m.minima[:len(part)], part)
+	}
+	return float64(nthSmallest(m.minima, n))
 }

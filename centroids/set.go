@@ -165,13 +165,16 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 	q.scratch = scratches.Get().(*scratch)
 	defer scratches.Put(q.scratch)
 	n = max(1, min(n, len(s.Cells)))
-	squares, limit := q.nearSquares(n)
-	near := make([]Neighbour, 0, n+1)
-	close := slices.Min(squares) + q.slack
+	squares, cells := q.nearSquares(n)
+	limit, near := nthSmallest(squares, n), make([]Neighbour, 0, n+1)
+	close := nthSmallest(squares, 1) + q.slack
 	if exact {
 		close = limit + q.slack
 	}
 	for i, square := range squares {
+		if cells != nil {
+			i = int(cells[i])
+		}
 		if square <= close || q.overflows {
 			near = append(near, Neighbour{s.Cells[i].ID, q.exact(i)})
 		} else if square <= limit {
@@ -218,6 +221,8 @@ type query struct {
 type scratch struct {
 	floats  []float32
 	squares []float64
+	cells   []int32
+	minima  []float32
 	keys    []uint64
 	near    []Neighbour
 }
@@ -285,7 +290,7 @@ func exactDot(a, b []float32) float64 {
 }
 
 // nthSmallest returns the n-th smallest value, n from 1 to their number.
-func nthSmallest(values []float64, n int) float64 {
+func nthSmallest[F float32 | float64](values []F, n int) F {
 	if n == len(values) {
 		return slices.Max(values)
 	}
@@ -294,7 +299,7 @@ func nthSmallest(values []float64, n int) float64 {
 		slices.Sort(sorted)
 		return sorted[n-1]
 	}
-	smallest := make([]float64, 0, 65) // ascending
+	smallest := make([]F, 0, 65) // ascending
 	for _, v := range values {
 		if len(smallest) == n && v >= smallest[n-1] {
 			continue
