@@ -11,6 +11,7 @@ package cluster
 import (
 	"bytes"
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"sort"
@@ -227,11 +228,31 @@ func (s CellSet) Equal(other CellSet) bool {
 
 // Owner returns the owner of a cell.
 func (s CellSet) Owner(cell uint32) (Owner, bool) {
-	i, ok := slices.BinarySearchFunc(s.Cells, cell, func(c CellOwner, cell uint32) int { return cmp.Compare(c.Cell, cell) })
+	i, ok := s.index(cell)
 	if !ok {
 		return Owner{}, false
 	}
 	return s.Cells[i].Owner, true
+}
+
+// Indexes returns the index in s.Cells of each of the given cells that has an owner.
+func (s CellSet) Indexes(cells []uint32) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		offset := 0 // the last cell's index minus its number: the cells of one training are consecutive
+		for _, cell := range cells {
+			i, ok := int(cell)+offset, true
+			if i < 0 || i >= len(s.Cells) || s.Cells[i].Cell != cell {
+				i, ok = s.index(cell)
+			}
+			if offset = i - int(cell); ok && !yield(i) {
+				return
+			}
+		}
+	}
+}
+
+func (s CellSet) index(cell uint32) (int, bool) {
+	return slices.BinarySearchFunc(s.Cells, cell, func(c CellOwner, cell uint32) int { return cmp.Compare(c.Cell, cell) })
 }
 
 // clone copies the map and everything it hangs on.

@@ -357,3 +357,11 @@ func TestWithoutNode(t *testing.T) {
 		t.Errorf("the primary: %v", err)
 	}
 }
+
+func TestCellIndexes(t *testing.T) {
+	set := CellSet{Cells: []CellOwner{{Cell: 0}, {Cell: 1}, {Cell: 40}, {Cell: 41}, {Cell: 43}, {Cell: FirstBorder}}}
+	got := slices.Collect(set.Indexes([]uint32{41, 40, 42, 43, FirstBorder, 2, 0, FirstBorder + 1, 1}))
+	if want := []int{3, 2, 4, 5, 0, 1}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

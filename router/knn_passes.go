@@ -1,10 +1,9 @@
 package router
 
 import (
-	"sort"
-
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )
@@ -43,15 +42,8 @@ func newCellPasses(set cluster.CellSet, route vectorpart.Route, unrouted bool) c
 }
 
 func (p cellPasses) assign(cells []uint32, pass cellPass) {
-	offset := 0 // the last cell's index minus its number: the cells of one training are consecutive
-	for _, cell := range cells {
-		i := int(cell) + offset
-		if i < 0 || i >= len(p.cells) || p.cells[i].Cell != cell {
-			i = sort.Search(len(p.cells), func(i int) bool { return p.cells[i].Cell >= cell })
-		}
-		if i < len(p.cells) && p.cells[i].Cell == cell {
-			p.passes[i], offset = pass, i-int(cell)
-		}
+	for i := range (cluster.CellSet{Cells: p.cells}).Indexes(cells) {
+		p.passes[i] = pass
 	}
 }
 
@@ -93,11 +85,15 @@ func (p cellPasses) routed() (n int) {
 
 // targets returns the cells of any of the wanted passes, by shard.
 func (p cellPasses) targets(table types.OID, wanted cellPass) *targetSet {
-	found := new(targetSet)
+	cells := map[cluster.ShardID][]uint32{}
 	for i, o := range p.cells {
 		if p.passes[i]&wanted != 0 {
-			found.addCell(o.Shard, table, o.Cell)
+			cells[o.Shard] = append(cells[o.Shard], o.Cell)
 		}
+	}
+	found := &targetSet{shards: make(map[cluster.ShardID]shardproto.Cells, len(cells))}
+	for id, own := range cells {
+		found.shards[id] = shardproto.Cells{table: own}
 	}
 	return found
 }
