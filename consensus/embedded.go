@@ -164,6 +164,15 @@ type boundStream struct {
 
 func (s boundStream) Context() context.Context { return s.ctx }
 
+// SendMsg sends nothing once the context has ended, as gRPC's own stream does. etcd may then refuse a watch that
+// it is creating. Its client would lose track of that watch, which neither a cancellation nor Close ends.
+func (s boundStream) SendMsg(m any) error {
+	if err := s.ctx.Err(); err != nil {
+		return err
+	}
+	return s.ServerStream.SendMsg(m)
+}
+
 // Address is where clients reach this member, as host:port.
 func (e *Embedded) Address() string { return e.server.Clients[0].Addr().String() }
 
