@@ -466,9 +466,16 @@ func (f *front) procedures() *admin.Procedures {
 	}
 }
 
+// stopCommits is how long a stopping router waits for the commits of its sessions and jobs.
+const stopCommits = 2 * time.Second
+
 // stop ends sessions, jobs, then the router.
 func (f *front) stop() {
 	f.cancel()
+	if f.router != nil {
+		overdue := time.AfterFunc(stopCommits, f.router.Interrupt)
+		defer overdue.Stop()
+	}
 	if f.wire != nil {
 		f.wire.Close()
 	}

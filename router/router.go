@@ -202,6 +202,10 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	return r, nil
 }
 
+// Interrupt gives up the commits that wait for a shard, so that their sessions and jobs can end. The shards
+// finish those commits among themselves. Only Close may follow.
+func (r *Router) Interrupt() { r.cancel() }
+
 // Close stops the background work. It waits up to a second for commit outcomes to reach their participants.
 // Sessions must have ended.
 func (r *Router) Close() {
