@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,12 +39,28 @@ func main() {
 		}
 		defer pprof.StopCPUProfile()
 	}
-	if cmd, err := command().ExecuteContextC(ctx); err != nil {
+	root := command()
+	if cmd, _, err := root.Find(os.Args[1:]); err == nil && cmd.GroupID == "run" {
+		context.AfterFunc(ctx, abortOverdueShutdown)
+	}
+	if cmd, err := root.ExecuteContextC(ctx); err != nil {
 		report(os.Stderr, cmd, err)
 		if terminated.Err() == nil || !serves(cmd) { // a step that SIGTERM has cut short may return any error
 			os.Exit(exitCode(err))
 		}
 	}
+}
+
+// shutdownLimit exceeds the time after which a node gives up on a hung disk and exits by itself.
+const shutdownLimit = 45 * time.Second
+
+// abortOverdueShutdown ends the process if it is still there after shutdownLimit, and prints what each goroutine
+// waits for. It is then no worse off than after a crash.
+func abortOverdueShutdown() {
+	time.Sleep(shutdownLimit)
+	fmt.Fprintf(os.Stderr, "helios: shutdown did not finish within %v\n", shutdownLimit)
+	_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 1) // there is nowhere else to report to
+	os.Exit(1)
 }
 
 // serves reports whether a command runs until it is stopped, so that SIGTERM is its normal end, also while it starts.

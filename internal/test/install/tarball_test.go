@@ -33,7 +33,8 @@ func TestTarball(t *testing.T) {
 	out := sh.script(freeBlock(t).apply(commands[1]) + `
 		psql -XAtq "$HELIOS_URL" -c 'CREATE TABLE t (id int PRIMARY KEY)' -c 'INSERT INTO t SELECT generate_series(1, 100)'
 		psql -XAtq "$HELIOS_URL" -c "SELECT count(*) || ' rows' FROM t" -c "SELECT count(*) || ' shards' FROM helios.shards"
-		kill $(cat *.pid); wait`)
+		kill $(cat *.pid); wait
+		if grep -sA 1000 'shutdown did not finish' *.log; then exit 1; fi`)
 	if !strings.HasSuffix(out, "100 rows\n3 shards\n") {
 		t.Errorf("got\n%s\nwant 100 rows and 3 shards", out)
 	}
