@@ -222,6 +222,8 @@ func (im *importer) finish() error {
 		if !ok {
 			return types.Errorf("42P01", "relation %q does not exist", r.Name)
 		}
+		// r takes parts of it and parses them in place, while sessions read the original.
+		loaded = loaded.Clone()
 		r.Placement, r.Storage = loaded.Placement, loaded.Storage // training may have begun, and a retry truncates
 		r.Published = append(r.Published, keptMemberships(im.cat(), loaded)...)
 		for _, x := range r.AllIndexes() {
