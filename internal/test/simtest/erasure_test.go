@@ -119,7 +119,13 @@ func TestErasureAfterComparison(t *testing.T) {
 	for name, compare := range map[string]func(*scenario){
 		"finished": func(c *scenario) { c.expect("SELECT result FROM helios.verify()", "equal") },
 		"cancelled": func(c *scenario) {
-			defer c.interruptComparison(1, func() { _ = c.conn.CancelRequest(c.t.Context()) })()
+			nodes := c.groups[0].nodes
+			defer c.interruptComparison(1, func() { // the comparison must not end before the cancellation arrives
+				c.net.Partition(nodes[0].name, nodes[1].name, true)
+				defer c.net.Partition(nodes[0].name, nodes[1].name, false)
+				_ = c.conn.CancelRequest(c.t.Context())
+				time.Sleep(200 * time.Millisecond)
+			})()
 			_ = c.refuse("SELECT * FROM helios.verify()", "57014")
 		},
 		"with its primary": func(c *scenario) {

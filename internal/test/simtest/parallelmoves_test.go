@@ -13,6 +13,7 @@ import (
 // loadWide stores about 16 MB in a table.
 func (c *scenario) loadWide() {
 	c.run("CREATE TABLE wide (id int PRIMARY KEY, n int, pad text)", "INSERT INTO wide SELECT g, 0, repeat(md5(g::text), 1000) FROM generate_series(1, 500) g")
+	time.Sleep(time.Second) // rows that a participant commits after a copy has begun travel in the log tail, which has no limit
 }
 
 // TestMovesRunSideBySide drains a shard into two others. A router dies amid both moves, and the other resumes them.
