@@ -14,7 +14,10 @@ import (
 
 // TestAgainWithoutShard updates rows on three shards by the first statement of a transaction whose
 // snapshot one shard has missed. That shard has it run again: the others must not keep the first run.
-func TestAgainWithoutShard(t *testing.T) {
+// Time stands still, or the router's periodic requests could tell it of that shard's last commit.
+func TestAgainWithoutShard(t *testing.T) { synctest.Test(t, testAgainWithoutShard) }
+
+func testAgainWithoutShard(t *testing.T) {
 	w := newWorld(t, 3)
 	a, b := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
 	a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
