@@ -28,10 +28,10 @@ func (v *View) calibrate(load Load) (Work, bool, error) {
 	kinds := found.reached
 	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
 	state.Efforts = make([]float32, len(limits)*len(Targets))
-	for _, reached := range kinds { // the hardest kind decides
+	for kind, reached := range kinds { // the hardest kind decides
 		for i, far := range reached {
 			own := state.effortsFor(i)
-			for j, effort := range efforts(far) {
+			for j, effort := range effortsForCrowded(far, found.room[kind][i]) {
 				own[j] = max(own[j], effort)
 			}
 		}
@@ -87,6 +87,7 @@ func (v *View) effortsSuffice(since writeMark, load Load) (bool, error) {
 // findings are the results of probes.
 type findings struct {
 	reached [queryKinds][][][]float64 // by kind, limit and probe: the effort that each neighbour needed
+	room    [queryKinds][][]float64   // by kind, limit and probe: see probe.room
 	lists   int                       // the most that a search has needed for ten neighbours
 }
 
@@ -118,14 +119,17 @@ func (f *findings) add(v *View, how probing, load Load) error {
 	for kind, byLimit := range f.reached {
 		if byLimit == nil {
 			f.reached[kind] = make([][][]float64, len(limits))
+			f.room[kind] = make([][]float64, len(limits))
 		}
 	}
 	for _, p := range probes {
 		reached, needed := p.reached()
 		f.lists = max(f.lists, needed)
+		room := p.room()
 		for i, far := range reached {
 			if len(far) > 0 {
 				f.reached[p.kind][i] = append(f.reached[p.kind][i], far)
+				f.room[p.kind][i] = append(f.room[p.kind][i], room[i])
 			}
 		}
 	}
