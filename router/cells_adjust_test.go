@@ -18,3 +18,27 @@ func TestAdjustedCount(t *testing.T) {
 		}
 	}
 }
+
+func TestFineCount(t *testing.T) {
+	for _, c := range []struct{ shards, sample, want int }{{8, 32_768, 256}, {8, 32_500, 256}, {8, 100_000, 256}, {3, 10_000, 78}, {12, 5461, 48}} {
+		if got := fineCount(c.shards, c.sample); got != c.want {
+			t.Errorf("%d shards and %d vectors: %d cells, want %d", c.shards, c.sample, got, c.want)
+		}
+	}
+}
+
+func TestCellLimits(t *testing.T) {
+	for _, c := range []struct {
+		name                        string
+		present, count, least, most int
+	}{
+		{"as many cells as needed", 50, 50, 20, 540},
+		{"fine cells", 100, 50, 10, 540},
+		{"most rows deleted", 250, 50, 10, 540},
+		{"more shards", 25, 50, 20, 540},
+	} {
+		if least, most := cellLimits(9000, c.present, c.count); least != c.least || most != c.most {
+			t.Errorf("%s: %d to %d rows, want %d to %d", c.name, least, most, c.least, c.most)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
@@ -32,15 +33,28 @@ func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverag
 	}
 }
 
-// assign distributes a training's new cells over the active shards and stores that in the cluster map. Cells
-// that have an owner keep it. It returns the owners of all cells of set.
-func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
-	var shards []vectorpart.Shard
+// activeShards returns the shards that take new cells.
+func activeShards(m *cluster.Map) (shards []vectorpart.Shard) {
 	for _, s := range m.Shards {
 		if s.State == cluster.Active {
 			shards = append(shards, vectorpart.Shard{ID: s.ID, Weight: s.Weight})
 		}
 	}
+	return shards
+}
+
+// weighedShards returns the shards over which routing is to spread its requests.
+func (t *trainer) weighedShards(m *cluster.Map) []vectorpart.Shard {
+	if t.r.o.protocol() < protocol.ShardWeights {
+		return nil
+	}
+	return activeShards(m)
+}
+
+// assign distributes a training's new cells over the active shards and stores that in the cluster map. Cells
+// that have an owner keep it. It returns the owners of all cells of set.
+func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
+	shards := activeShards(m)
 	old := m.CellSets[t.rel.Space()]
 	owners, owned := map[uint32]cluster.ShardID{}, map[uint32]cluster.ShardID{}
 	for _, c := range old.Cells {

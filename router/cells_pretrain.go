@@ -26,6 +26,7 @@ type pretrainer struct {
 	counted    *exec.Spool // counts rows against the memory of statements
 	work       *exec.Workspace
 	vectors    map[int][][]float32 // of rows, by number of dimensions
+	cells      int                 // to train at least
 	wanted     int                 // rows to hold
 	memoryFull bool                // memory permits no more rows
 }
@@ -60,8 +61,8 @@ func newPretrainer(c *copySink) *pretrainer {
 	p.trainer = trainer{r: t.r, rel: rel, lockWait: pretrainLockWait, notice: func(text string) {
 		t.o.Info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: text})
 	}}
-	p.trainer.cells = p.trainer.cellCount(m, 0)
-	p.wanted = trainRows(p.trainer.cells, p.trainer.declaredDims())
+	p.cells = p.trainer.cellCount(m, 0)
+	p.wanted = trainRows(p.cells, p.trainer.declaredDims())
 	return p
 }
 
@@ -97,7 +98,7 @@ func (p *pretrainer) train(ctx context.Context) {
 		}
 	}
 	t := &p.trainer
-	if len(sample) < pretrainLeast*t.cells || !p.memoryFull && len(p.rows) < min(p.wanted, trainedFrom) {
+	if len(sample) < pretrainLeast*p.cells || !p.memoryFull && len(p.rows) < min(p.wanted, trainedFrom) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -138,7 +139,7 @@ func (t *trainer) trainEmpty(ctx context.Context, sample [][]float32) error {
 	if rows, err := t.count(ctx, m, ""); err != nil || rows > 0 {
 		return err
 	}
-	set, err := t.centroidsOf(m, sample, t.cells)
+	set, err := t.centroidsOf(m, sample, 0)
 	if err != nil {
 		return err
 	}

@@ -187,7 +187,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	set, err := t.centroidsOf(m, sample, t.cellCount(m, rows))
+	set, err := t.centroidsOf(m, sample, rows)
 	if err != nil {
 		return err
 	}
@@ -195,9 +195,12 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	return t.install(ctx, set, sample)
 }
 
-// centroidsOf trains the table's next generation of centroids on a sample.
-func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*centroids.Set, error) {
-	generation := uint64(t.rel.Placement.Generation) + 1
+// centroidsOf trains the table's next generation of centroids on a sample of its rows.
+func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, rows int64) (*centroids.Set, error) {
+	generation, cells := uint64(t.rel.Placement.Generation)+1, t.cellCount(m, rows)
+	if t.chosenCount() == 0 {
+		cells = max(cells, fineCount(len(serving(m)), len(sample)))
+	}
 	set, err := vectorpart.Train(sample, centroids.Options{
 		K: cells, Metric: metrics[t.rel.Placement.Metric], FirstID: t.nextCell(m), Generation: generation, Seed: generation,
 	})
@@ -240,17 +243,19 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		return false, err
 	}
 	before := *part.Set()
-	mean := len(sample) / adjustedCount(len(before.Cells), t.cellCount(m, 0), t.cellCount(m, rows))
+	count := adjustedCount(len(before.Cells), t.cellCount(m, 0), t.cellCount(m, rows))
+	least, most := cellLimits(len(sample), len(before.Cells), count)
 	before.NextID = max(before.NextID, t.nextCell(m))
 	set := &before
 	if t.rel.Placement.NumCentroids == 0 { // else the table's owner has said how many
-		if set, err = before.Adjust(sample, mean/splitFactor/splitFactor, mean*splitFactor); err != nil {
+		if set, err = before.Adjust(sample, least, most); err != nil {
 			return false, err
 		}
 	}
 	what := fmt.Sprintf("%d cells became %d", len(before.Cells), len(set.Cells))
 	if set == &before {
-		if !outdated {
+		renewable := part.Lenient() && len(t.weighedShards(m)) > 0
+		if !outdated && !renewable {
 			if outdated, err = part.Outdated(sample); err != nil || !outdated {
 				return false, err
 			}
@@ -258,32 +263,11 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		if set, err = before.Again(sample); err != nil {
 			return false, err
 		}
-		what = "searches miss their recall target: recalibrating"
+		what = "searches may miss their recall target: recalibrating"
 	}
 	t.notice(fmt.Sprintf("%s, from a sample of %d of %d vectors", what, len(sample), rows))
 	return true, t.install(ctx, set, sample)
 }
-
-// outgrown is the multiple of rowsPerCell that the average cell may hold before an adjustment raises the number
-// of cells to match the row count. It is large because splitting all cells moves every row, which a table that
-// was trained at the start of its load should be spared.
-const outgrown = 16
-
-// adjustedCount returns the number of cells by which an adjustment divides the rows to get its target cell
-// size. present is the table's number of cells, least is the number that the shard count calls for, and most is
-// the number that the row count calls for. The result is present, clamped to [least, most], or most if the
-// table has outgrown its cells. A new shard raises only least, and so does not split all cells of a large
-// table.
-func adjustedCount(present, least, most int) int {
-	if most/outgrown > present {
-		return most
-	}
-	return min(most, max(present, least))
-}
-
-// splitFactor sets the bounds of an adjustment: a cell is split above splitFactor times the target size, and
-// merged below the target size divided by splitFactor squared.
-const splitFactor = 3
 
 // install makes a set of cells the table's current generation: it calibrates them, assigns them to shards, and
 // stores them in the catalog in state moving. It moves no rows.
@@ -308,8 +292,12 @@ func (t *trainer) prepare(ctx context.Context, set *centroids.Set, sample [][]fl
 	if err != nil {
 		return nil, err
 	}
+	m, err := t.r.clusterMap()
+	if err != nil {
+		return nil, err
+	}
 	if coverage != nil {
-		coverage = coverage.Settle(set, owners)
+		coverage = coverage.Settle(set, owners, t.weighedShards(m))
 	}
 	return vectorpart.Encode(set, coverage), nil
 }
@@ -337,19 +325,6 @@ func (t *trainer) waitWriters(ctx context.Context) error {
 const learnMin = 100
 
 var metrics = map[string]distance.Metric{"": distance.L2, "l2": distance.L2, "cosine": distance.Cosine, "ip": distance.InnerProduct}
-
-// rowsPerCell is the target size of a cell when the user does not choose the number of cells.
-const rowsPerCell = 4000
-
-func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
-	switch {
-	case t.cells > 0:
-		return t.cells
-	case t.rel.Placement.NumCentroids > 0:
-		return t.rel.Placement.NumCentroids
-	}
-	return int(max(int64(16*len(serving(m))), rows/rowsPerCell))
-}
 
 // internal begins a transaction without a client session, for the router's own work in a database.
 func (r *Router) internal(database types.OID) *Tx {

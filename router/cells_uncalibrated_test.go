@@ -54,6 +54,17 @@ func (a aging) halfLike(n int) [][]float32 {
 	return rows
 }
 
+// unlike draws rows that are spread evenly over all dimensions. The calibration clearly fails for them.
+func (a aging) unlike(n int) [][]float32 {
+	rows := cloud(a.rng, n, agingDims)
+	for _, v := range rows {
+		for i := range v {
+			v[i] /= 2
+		}
+	}
+	return rows
+}
+
 func (a aging) search(q []float32) string {
 	return fmt.Sprintf("SELECT id FROM v ORDER BY e %s '%s' LIMIT 10", a.op, literal(q))
 }
@@ -145,10 +156,11 @@ func TestRowsBecomeCalibrated(t *testing.T) {
 	a.wary(a.connect(a.newRouter(2)), "when they have been tried", queries, false)
 
 	a.keeper.TrainFrom(100)
-	a.add(a.halfLike(agingRows / 2))
+	a.add(a.unlike(agingRows / 2))
 	a.c.must("ANALYZE v")
-	queries = a.halfLike(60)
+	queries = a.unlike(60)
 	a.tend()
+	a.holds(a.c, "while it grows by rows of another kind", queries)
 	a.wary(a.c, "while it grows by rows of another kind", queries, true)
 	a.tend()
 	a.wary(a.c, "when it has been learned anew", queries, false)

@@ -248,3 +248,6 @@ func TrainFrom(rows int) (restore func()) {
 func (p *Placements) Drive(ctx context.Context, shadow types.OID) error {
 	return p.drive(ctx, shadow, func(int64) {})
 }
+
+// FollowProtocol is SetProtocol for a version that changes later.
+func (r *Router) FollowProtocol(current func() protocol.Version) { r.o.Protocol = current }

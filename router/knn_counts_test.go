@@ -74,7 +74,7 @@ func TestWorkOfEightShards(t *testing.T) {
 	if raced {
 		t.Skip("it counts recall, which the race detector only slows")
 	}
-	data, vectors := vectordata.NewEmbeddings(64, 1), make([][]float32, 24_300)
+	data, vectors := vectordata.NewEmbeddings(64, 1), make([][]float32, 300+32_768) // all are sampled, and suffice for fine cells
 	for i := range vectors {
 		vectors[i], _ = data.At(i)
 	}
@@ -86,11 +86,11 @@ func TestWorkOfEightShards(t *testing.T) {
 		got, most float64
 	}{
 		{"neighbours missed", 1 - eight.recall, 0.05},
-		{"shards asked", eight.shards, 2.7},
-		{"share of the searches on the busiest shard", eight.busiest, 0.42},
+		{"shards asked", eight.shards, 2.4},
+		{"share of the searches on the busiest shard", eight.busiest, 0.39},
 		{"lists, over one shard's", eight.lists / one.lists, 1.3},
 		{"codes, over one shard's", eight.codes / one.codes, 1.3},
-		{"rows compared, over one shard's", eight.compared / one.compared, 1.8},
+		{"rows compared, over one shard's", eight.compared / one.compared, 1.7},
 	} {
 		if count.got > count.most {
 			t.Errorf("%s: %.3f, want at most %v", count.of, count.got, count.most)

@@ -66,7 +66,7 @@ func (t *trainer) firstCells(ctx context.Context, sample [][]float32) (catalog.P
 	if err != nil {
 		return p, err
 	}
-	set, err := t.centroidsOf(m, sample, t.cellCount(m, t.rows))
+	set, err := t.centroidsOf(m, sample, t.rows)
 	if err != nil {
 		return p, err
 	}

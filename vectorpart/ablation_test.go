@@ -137,7 +137,7 @@ func withoutBias(b *testing.B, p *Partitioner, rows [][]float32) *Partitioner {
 	for _, o := range p.owners.Cells {
 		owners[o.Cell] = o.Shard
 	}
-	if p, err = New(p.set, c.Settle(p.set, owners), p.owners); err != nil {
+	if p, err = New(p.set, c.Settle(p.set, owners, equalShards(owners)), p.owners); err != nil {
 		b.Fatal(err)
 	}
 	return p

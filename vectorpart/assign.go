@@ -27,7 +27,8 @@ type Shard struct {
 
 // Assign returns a shard for every cell of a set. Neighbouring cells share a shard, and no shard has more than 5 %
 // over its share of the rows, unless single cells are too large for that. coverage may be nil. If it is a result of
-// [Learn], and not of [Coverage.Settle], Assign also groups the cells that the same queries ask.
+// [Learn], and not of [Coverage.Settle], Assign also groups the cells that the same queries ask, and spreads
+// the work of those queries.
 //
 // Outline:
 //
@@ -35,7 +36,7 @@ type Shard struct {
 //	repeat: assign each cell to the nearest center with free capacity, those with
 //	        the worst second choice first; move the centers to their cells' mean
 //	move and swap cells while that brings them nearer, within the capacities
-//	with coverage, anneal so that queries ask fewer shards
+//	with coverage, anneal so that queries ask few shards, and keep them evenly busy
 func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]cluster.ShardID, error) {
 	g, err := grouped(set, coverage, shards)
 	if err != nil {

@@ -62,6 +62,10 @@ const (
 	biasRounds = 3   // passes over the training rows
 	biasStep   = 6.0 // initial learning rate
 	biasReach  = 4.0 // shape.reach of the distance rule during the fit
+
+	// biasFloatsMax is the most weights of a bias. Each search reads them all, and more would cost its router more time
+	// than they save the shards.
+	biasFloatsMax = 1 << 17
 )
 
 // fitBias fits the per-cell bias to the cells of the training rows' neighbours. It is a softmax regression on
@@ -70,7 +74,7 @@ func (l *calibrator) fitBias() (cellBias, error) {
 	neighbours := l.neighbours
 	rows, cells, width := l.base[l.held:][:len(neighbours)], len(l.set.Cells), biasWidth(l.set.Dims)
 	out := unfittedBias(rows, l.set.Metric)
-	if !(out.radius > 0 && out.radius < 1e18 && distance.Norm(out.centre) < 1e18) {
+	if cells*width > biasFloatsMax || !(out.radius > 0 && out.radius < 1e18 && distance.Norm(out.centre) < 1e18) {
 		return cellBias{}, nil
 	}
 	out.weights = make([]float32, cells*width)

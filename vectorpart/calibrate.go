@@ -59,6 +59,10 @@ func (l *calibrator) calibrate(seed uint64) (c *Coverage, err error) {
 		return nil, err
 	}
 	l.neighbours = l.rows.nearest(l.held, l.held+training, coverageK)
+	l.hubs = l.findHubs(seed)
+	for i, near := range l.neighbours {
+		l.neighbours[i] = l.hubs.replace(near)
+	}
 	for _, row := range l.base[l.held:][:training] {
 		mark, err := c.landmarks.Nearest(row)
 		if err != nil {
@@ -108,7 +112,8 @@ type calibrator struct {
 	repetitive bool // too few distinct vectors to measure recall by; base has duplicates
 
 	held       int
-	neighbours [][]int32 // by training row
+	hubs       hubs
+	neighbours [][]int32 // by training row, with hubs replaced
 	marks      []uint32  // by training row, the index of its landmark
 }
 
@@ -190,8 +195,9 @@ func (l *calibrator) tables(landmarks int, cellOf func(row int32) (uint32, bool)
 // trial is a held-out query, with its features and its true nearest rows.
 type trial struct {
 	queryView
-	rows  []int32  // of the sample, nearest first
-	truth []uint32 // indexes of their cells
+	rows   []int32  // of the sample, nearest first
+	sought []int32  // rows, with hubs replaced
+	truth  []uint32 // indexes of their cells
 
 	stratum int
 }
@@ -209,8 +215,8 @@ func (l *calibrator) trials(m *model) ([]trial, error) {
 		if t.queryView, err = m.observe(l.base[i], cells); err != nil {
 			return nil, err
 		}
-		t.rows = near
-		for _, row := range near {
+		t.rows, t.sought = near, l.hubs.replace(near)
+		for _, row := range t.sought {
 			t.truth = append(t.truth, l.cell[row])
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/viterin/vek/vek32"
+
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/internal/vector/keysort"
 )
@@ -36,6 +38,7 @@ type Coverage struct {
 	layout       cellLayout  // for which Settle has calibrated it
 	layoutCurves []curve     // curves for that layout
 	heldOut      *heldOutSet // nil after Settle
+	weighed      bool        // Settle knew the shards, so the stored form has weights
 }
 
 // model predicts in which cells the neighbours of a query are.
@@ -130,79 +133,101 @@ func (m *model) predict(s shape, q queryView) []cellMass {
 // and x is the query's squared distance from the landmark or centroid, rescaled to be 0 for the nearest and 1 for
 // the one of rank blended.
 func (m *model) shares(s shape, q queryView) []cellMass {
-	tables := m.blend(s, q.marks)
-	shares := logWeights(q.near, s.reach) // first the weights of the distance rule
-	total, rules := 0.0, 0.0
-	out := make([]cellMass, len(q.near))
-	for i, n := range q.near {
-		cell := int(n.Cell) - int(m.cells[0]) // unless cells have been split or merged
-		if cell < 0 || cell >= len(m.cells) || m.cells[cell] != n.Cell {
-			cell, _ = slices.BinarySearch(m.cells, n.Cell)
+	n := len(q.near)
+	out, work := make([]cellMass, n), make([]float32, 2*n)
+	logRules, shares := work[:n], work[n:]
+	falls := newFall(q.near, s.reach)
+	for i, near := range q.near {
+		cell := int(near.Cell) - int(m.cells[0]) // unless cells have been split or merged
+		if cell < 0 || cell >= len(m.cells) || m.cells[cell] != near.Cell {
+			cell, _ = slices.BinarySearch(m.cells, near.Cell)
 		}
+		x := falls.at(near)
 		if out[i].cell = uint32(cell); q.biases != nil {
-			shares[i] += s.biasWeight * clampBias(q.biases[cell])
+			x += s.biasWeight * clampBias(q.biases[cell])
 		}
-		shares[i] = math.Exp(shares[i])
-		rules += shares[i]
+		logRules[i] = float32(x)
 	}
-	untabled := math.Pow(unseen, 1-s.distance) // most cells are in no table
-	for i := range out {
-		r := shares[i] / rules
-		if shares[i] = r * untabled; tables[out[i].cell] > 0 {
-			shares[i] = math.Exp((1-s.distance)*math.Log((1-unseen)*tables[out[i].cell]+unseen*r) + s.distance*math.Log(r))
-		}
-		total += shares[i]
+	copy(shares, logRules)
+	logSum := softmax(shares)
+	tables := m.blend(s, q.marks)
+	for i, rule := range shares {
+		shares[i] = (1-unseen)*tables[out[i].cell] + unseen*rule
 	}
-	for i := range out {
-		out[i].mass = float32(shares[i] / total)
+	vek32.Log_Inplace(shares)
+	d := float32(s.distance)
+	for i, logTable := range shares {
+		shares[i] = (1-d)*logTable + d*(logRules[i]-logSum)
+	}
+	softmax(shares)
+	for i, share := range shares {
+		out[i].mass = share
 	}
 	return out
 }
 
+// softmax replaces logarithms by their shares of the sum of their exponentials, and returns the logarithm of that sum. No
+// share is 0 or subnormal. If a logarithm is NaN, so are all results.
+func softmax(x []float32) (logSum float32) {
+	const logMin = -60
+	greatest := slices.Max(x)
+	for i := range x {
+		x[i] = max(x[i]-greatest, logMin)
+	}
+	if greatest == greatest { // the kernels do not keep NaN
+		vek32.Exp_Inplace(x)
+	}
+	sum := 0.0 // float32 would drop the small ones
+	for _, e := range x {
+		sum += float64(e)
+	}
+	vek32.MulNumber_Inplace(x, float32(1/sum))
+	return greatest + float32(math.Log(sum))
+}
+
 // blend returns the weighted mean of the landmarks' tables, by cell. It sums to 1, or is all 0 if the tables
 // are empty.
-func (m *model) blend(s shape, marks []centroids.Neighbour) []float64 {
-	tables, total := make([]float64, len(m.cells)), 0.0
-	for i, w := range weights(marks, s.sharpness) {
-		row := m.mass[marks[i].Cell-1]
-		for _, cm := range row {
-			tables[cm.cell] += w * float64(cm.mass)
-		}
-		if len(row) > 0 {
+func (m *model) blend(s shape, marks []centroids.Neighbour) []float32 {
+	each, total := weights(marks, s.sharpness), 0.0
+	for i, w := range each {
+		if len(m.mass[marks[i].Cell-1]) > 0 {
 			total += w
 		}
 	}
-	for cell := range tables {
-		if total > 0 {
-			tables[cell] /= total
+	tables := make([]float32, len(m.cells))
+	for i, w := range each {
+		share := float32(w / total)
+		for _, cm := range m.mass[marks[i].Cell-1] {
+			tables[cm.cell] += share * cm.mass
 		}
 	}
 	return tables
 }
 
-// weights returns exp(-fall x) for each of near, which are landmarks or cells in order of distance. x is linear in
+// weights returns exp(-rate x) for each of near, which are landmarks or cells in order of distance. x is linear in
 // the squared distance, from 0 at the nearest to 1 at the one of rank blended, or at the last if there are fewer.
 // No weight is 0.
-func weights(near []centroids.Neighbour, fall float64) []float64 {
-	out := logWeights(near, fall)
-	for i, x := range out {
-		out[i] = math.Exp(x)
+func weights(near []centroids.Neighbour, rate float64) []float64 {
+	out, falls := make([]float64, len(near)), newFall(near, rate)
+	for i, n := range near {
+		out[i] = math.Exp(falls.at(n))
 	}
 	return out
 }
 
-// logWeights returns the logarithms of weights.
-func logWeights(near []centroids.Neighbour, fall float64) []float64 {
+// fall gives the logarithms of weights, from the squared distance of the nearest and the slope beyond it.
+type fall struct{ first, slope float64 }
+
+func newFall(near []centroids.Neighbour, rate float64) fall {
 	first, unit := square(near[0].Distance), square(near[min(blended, len(near))-1].Distance)
-	out := make([]float64, len(near))
-	for i, n := range near {
-		x := 0.0
-		if unit > first {
-			x = (square(n.Distance) - first) / (unit - first)
-		}
-		out[i] = -min(fall*x, 200)
+	if unit > first {
+		return fall{first, rate / (unit - first)}
 	}
-	return out
+	return fall{}
+}
+
+func (f fall) at(n centroids.Neighbour) float64 {
+	return -min(f.slope*(square(n.Distance)-f.first), 200)
 }
 
 func square(x float64) float64 { return x * x }

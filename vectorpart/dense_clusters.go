@@ -14,10 +14,11 @@ type nearness struct {
 	least [2]float64 // least usual distance of the coverageK-th neighbour, in each of model.units; 0: none
 	slope float64    // the distance of the k-th neighbour grows with k to this power
 
-	outlying float64 // a query whose [outlying] is greater resembles few rows; 0: unknown
+	outlying float64    // a query whose [outlying] is greater resembles few rows; 0: unknown
+	remote   remoteRows // by inner product
 }
 
-// denseShare is the share of the held-out queries that are below each bound in nearness.least.
+// denseShare is the share of the held-out queries whose neighbours are nearer than each bound in nearness.least.
 const denseShare = 0.003
 
 // units returns two lengths against which the distances of a query's results are judged. The first is the query's
@@ -35,7 +36,9 @@ func (m *model) units(q queryView) [2]float64 {
 func (l *calibrator) nearness(m *model, trials []trial) nearness {
 	metric := l.set.Metric
 	if metric == distance.InnerProduct {
-		return l.products(trials)
+		n := l.products(trials)
+		n.remote = l.remoteRows(m, trials)
+		return n
 	}
 	if metric != distance.L2 && metric != distance.Cosine {
 		return nearness{}

@@ -37,15 +37,15 @@
 //   - partitioner.go places rows and routes queries. filtered.go routes searches with a filter, and
 //     transition.go those during a move to new cells.
 //   - coverage.go is the model that predicts a query's neighbours, and bias.go its per-cell bias.
-//   - calibrate.go fits the model to a sample, with exact.go for the true neighbours and duplicates.go to
-//     count each vector once.
+//   - calibrate.go fits the model to a sample, with exact.go for the true neighbours, duplicates.go to
+//     count each vector once, and hubs.go for neighbours that many queries share.
 //   - thresholds.go measures the recall of each threshold, and strata.go adjusts it for hard queries.
-//     validate.go checks whether that recall still holds.
+//     weights.go spreads the requests over the shards. validate.go checks whether the recall still holds.
 //   - dense_clusters.go, sparse_regions.go and uncalibrated.go decide on a second pass: when results are
-//     nearer or farther than predicted, or were written since calibration. inner_product.go has the bounds
-//     for that metric.
-//   - assign.go and anneal.go assign cells to shards. reassign.go does so after retraining, and rebalance.go
-//     after the shards have changed.
+//     nearer or farther than predicted, or were written since calibration. inner_product.go and long_rows.go
+//     have the bounds for that metric.
+//   - assign.go and anneal.go assign cells to shards, by the objective in demand.go. reassign.go does so after
+//     retraining, and rebalance.go after the shards have changed.
 //   - replicas.go routes with boundary replicas, and replicas_calibrate.go chooses the rows that get one.
 //   - encode.go has the stored form.
 //

@@ -13,7 +13,9 @@ import (
 // docs/format/coverage.md has the binary form.
 const (
 	magic   = "HCOV"
-	version = 7
+	version = 8
+	// noWeightsVersion has no weights of the shards, and no nearness.remote. It is written unless Coverage.weighed is set.
+	noWeightsVersion = 7
 	// noCeilingsVersion has no ceilings.
 	noCeilingsVersion = 6
 	// noStrataVersion has no bound for outlying queries, and no strata.
@@ -43,7 +45,11 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		head, marks, steps = *c, c.landmarks.Encode(), len(thresholds)
 	}
 	out := append(make([]byte, 0, headerSize+len(cells)+len(marks)), magic...)
-	out = le.AppendUint32(out, version)
+	if head.weighed {
+		out = le.AppendUint32(out, version)
+	} else {
+		out = le.AppendUint32(out, noWeightsVersion)
+	}
 	out = le.AppendUint64(out, uint64(len(cells)))
 	out = le.AppendUint64(out, uint64(len(marks)))
 	out = le.AppendUint64(out, head.SampleRows)
@@ -59,6 +65,9 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 	for _, shard := range head.layout.of {
 		out = le.AppendUint32(out, uint32(shard))
 	}
+	for _, weight := range head.layout.weights {
+		out = le.AppendUint64(out, math.Float64bits(weight))
+	}
 	for _, curve := range slices.Concat(head.curves, head.layoutCurves) {
 		out = le.AppendUint32(out, uint32(curve.k))
 		for _, r := range curve.recall {
@@ -66,8 +75,15 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 	}
 	if c != nil {
-		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, 0, c.nearness.outlying} {
+		n := c.nearness
+		if !c.weighed {
+			n.remote = remoteRows{}
+		}
+		for _, x := range []float64{n.least[0], n.least[1], n.slope, n.remote.best, n.outlying} {
 			out = le.AppendUint64(out, math.Float64bits(x))
+		}
+		if n.remote.best > 0 {
+			out = le.AppendUint64(out, math.Float64bits(n.remote.slope))
 		}
 		out = appendCeilings(c.appendStrata(out), c.ceilings)
 	}
@@ -171,7 +187,10 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 		return nil, nil, fmt.Errorf("%w: %d of %d cells have a shard", ErrInvalid, assigned, len(c.cells))
 	}
 	c.mass = r.tables(len(c.landmarks.Cells), len(c.cells))
-	c.layout = r.layout(assigned)
+	c.layout, c.weighed = r.layout(assigned), v > noWeightsVersion
+	if c.weighed {
+		c.layout.weights = r.weights(c.layout.shards)
+	}
 	c.curves = r.curves(int(curves))
 	if assigned > 0 {
 		c.layoutCurves = r.curves(int(curves))
@@ -200,10 +219,15 @@ func (r *reader) nearness(v uint32) (n nearness) {
 		n.least, n.slope = [2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)
 	}
 	if v > noLandmarkBoundVersion {
-		r.share(math.MaxFloat32) // unused
+		if x := r.share(math.MaxFloat32); v > noWeightsVersion { // it had another meaning before
+			n.remote.best = x
+		}
 	}
 	if v > noStrataVersion {
 		n.outlying = r.share(math.MaxFloat32)
+	}
+	if n.remote.best > 0 {
+		n.remote.slope = r.share(1)
 	}
 	return n
 }
@@ -304,6 +328,18 @@ func (r *reader) layout(cells int) (h cellLayout) {
 		h.of, h.shards = append(h.of, shard), max(h.shards, shard+1)
 	}
 	return h
+}
+
+// weights decodes the weight of each shard.
+func (r *reader) weights(shards int) (weights []float64) {
+	for range shards {
+		weight := r.share(1)
+		if r.bad = r.bad || weight == 0; r.bad {
+			return nil
+		}
+		weights = append(weights, weight)
+	}
+	return weights
 }
 
 // reader decodes values from the front of raw. Past the end it returns zeros and sets bad.

@@ -91,7 +91,12 @@ func placed(tb testing.TB, rows [][]float32, n int) (p *Partitioner, balance flo
 
 func placedBy(tb testing.TB, m distance.Metric, rows [][]float32, n int) (p *Partitioner, balance float64) {
 	tb.Helper()
-	set, err := centroids.Train(rows, centroids.Options{K: 16 * n, Metric: m, Seed: 1, HoldOut: true})
+	return placedIn(tb, m, rows, n, 16*n)
+}
+
+func placedIn(tb testing.TB, m distance.Metric, rows [][]float32, n, cells int) (p *Partitioner, balance float64) {
+	tb.Helper()
+	set, err := centroids.Train(rows, centroids.Options{K: cells, Metric: m, Seed: 1, HoldOut: true})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -107,7 +112,7 @@ func placedBy(tb testing.TB, m distance.Metric, rows [][]float32, n int) (p *Par
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if p, err = New(set, coverage.Settle(set, owners), cellSet(owners)); err != nil {
+	if p, err = New(set, coverage.Settle(set, owners, equalShards(owners)), cellSet(owners)); err != nil {
 		tb.Fatal(err)
 	}
 	for _, load := range loads(set, owners) {

@@ -9,10 +9,6 @@ import (
 // The inner product has no geometry that bounds a search: a long row is the neighbour of queries in many
 // directions. So a search whose results are unlike those of the held-out queries asks all cells.
 
-// unusualShare is the share of the held-out queries that exceed each bound in nearness.least, for the inner
-// product.
-const unusualShare = 0.01
-
 // products is calibrator.nearness for the inner product. Distances are negated products, so nearness.least has
 // upper bounds on a query's product with its coverageK-th neighbour, as multiples of each of productUnits.
 func (l *calibrator) products(trials []trial) nearness {
@@ -32,7 +28,7 @@ func (l *calibrator) products(trials []trial) nearness {
 			slopes = append(slopes, min(slope, 1))
 		}
 	}
-	most := 1 - unusualShare
+	most := 1 - denseShare
 	return nearness{least: [2]float64{quantile(along[0], most), quantile(along[1], most)}, slope: quantile(slopes, 0.5)}
 }
 

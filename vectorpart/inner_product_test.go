@@ -1,8 +1,12 @@
 package vectorpart
 
 import (
+	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/viterin/vek/vek32"
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/distance"
@@ -65,6 +69,123 @@ func TestProducts(t *testing.T) {
 	for sample, want := range map[int]bool{0: false, len(other): true} {
 		if got, err := p.Outdated(slices.Concat(all, other[:sample])); got != want || err != nil {
 			t.Errorf("with %d rows of another kind outdated: %t, %v", sample, got, err)
+		}
+	}
+}
+
+// TestLongRowsBesideTightCluster: queries in a tight cluster all have the same few long rows among their neighbours. Those
+// lie in any direction, and the sample has only some of them.
+func TestLongRowsBesideTightCluster(t *testing.T) {
+	if raceDetector {
+		t.Skip("measured without the race detector")
+	}
+	const n, queries = 8000, 200
+	var others []float64
+	for seed, x := range []struct {
+		rows  int
+		width float64
+	}{{2400, 0.08}, {2400, 0.15}, {400, 0.08}, {400, 0.4}, {2400, 0.25}} {
+		rng := rand.New(rand.NewPCG(uint64(seed), 1))
+		usual := scattered(rng, n+queries, 0.6, scattered(rng, 20, 1)...)
+		for _, v := range usual {
+			vek32.MulNumber_Inplace(v, float32(math.Exp(rng.NormFloat64()/2)))
+		}
+		tight := scattered(rng, x.rows+queries, 1.5*x.width, scattered(rng, 1, 1.5)...)
+		rows := slices.Concat(usual[queries:], tight[queries:])
+		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+		sample := rows[:len(rows)*2/3]
+		p := stored(t, sample).Holding(float64(len(rows)))
+		s := newSearch(t, p, distance.InnerProduct, rows, tight[:queries], 10)
+		copied, _ := s.copy(t, p, sample, 0.25)
+		without, with := s.route(t, p, 0.95), s.route(t, copied, 0.95)
+		if min(without.recall, with.recall) < 0.95 {
+			t.Errorf("%+v: recall %.3f, and %.3f with replicas", x, without.recall, with.recall)
+		}
+		others = append(others, newSearch(t, p, distance.InnerProduct, rows, usual[:queries], 10).route(t, p, 0.95).shards)
+	}
+	if t.Logf("other queries ask %.2f of 4 shards", others); mean(others) > 1.6 {
+		t.Error("other queries ask too many shards")
+	}
+}
+
+// TestHubsOfTightCluster: the longest rows of a tight cluster, or of the table, are the neighbours of all queries there, and
+// the sample lacks most of them.
+func TestHubsOfTightCluster(t *testing.T) {
+	if raceDetector {
+		t.Skip("measured without the race detector")
+	}
+	const sampled, queries = 3000, 60
+	for seed, x := range []struct {
+		others, rows  int
+		width, length float64
+	}{
+		{6300, 2700, 0.08, 2.5}, // on one shard or two
+		{7200, 1800, 0.08, 4},
+		{3000, 6000, 0.08, 1.5}, // with most cells
+		{200, 8800, 0.08, 1.5},
+		{0, 9000, 0.15, 1.5},
+		{13500, 31500, 0.08, 1.5}, // beaten by rows that only the table has
+		{13500, 31500, 0.2, 1.5},
+	} {
+		rng := rand.New(rand.NewPCG(uint64(seed), 2))
+		usual := scattered(rng, x.others, 0.6, scattered(rng, 20, 1)...)
+		for _, v := range usual {
+			vek32.MulNumber_Inplace(v, float32(math.Exp(rng.NormFloat64()/2)))
+		}
+		tight := scattered(rng, x.rows+queries, x.length*x.width, scattered(rng, 1, x.length)...)
+		rows := slices.Concat(usual, tight[queries:])
+		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+		p := stored(t, rows[:sampled]).Holding(float64(len(rows)))
+		s := newSearch(t, p, distance.InnerProduct, rows, tight[:queries], 10)
+		copied, _ := s.copy(t, p, rows[:sampled], 0.25)
+		for i := sampled; i < len(rows); i++ {
+			if replica, ok := copied.borders.Of(s.cell[i], rows[i]); ok {
+				s.copies[int32(i)] = replica
+			}
+		}
+		without, with := s.route(t, p, 0.95), s.route(t, copied, 0.95)
+		if min(without.recall, with.recall) < 0.95 {
+			t.Errorf("%+v: recall %.3f, and %.3f with replicas", x, without.recall, with.recall)
+		}
+	}
+}
+
+// Replicas that are chosen after the table has grown have more landmarks than its cells' coverage.
+func TestReplicasFromLargerSample(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	rows := scattered(rng, 2050, 0.2, scattered(rng, 20, 1)...)
+	rows, queries := rows[:2000], rows[2000:]
+	p := stored(t, rows[:600]).Holding(float64(len(rows)))
+	if p.coverage.nearness.remote.best == 0 {
+		t.Fatal("the clusters are not tight")
+	}
+	s := newSearch(t, p, distance.InnerProduct, rows, queries, 10)
+	copied, _ := s.copy(t, p, rows, 0.25)
+	if got := s.route(t, copied, 0.95); got.recall < 0.95 {
+		t.Errorf("recall %.3f", got.recall)
+	}
+}
+
+// stored returns the placement of a sample on four shards by inner product, as it is read from the catalog.
+func stored(t *testing.T, sample [][]float32) *Partitioner {
+	t.Helper()
+	p, _ := placedIn(t, distance.InnerProduct, sample, 4, 64)
+	set, coverage, err := Decode(Encode(p.set, p.coverage))
+	if err == nil {
+		p, err = New(set, coverage, p.owners)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// A route to all cells has no bounds. By inner product its 0 is greater than the other generation's bound.
+func TestUnionKeepsBounds(t *testing.T) {
+	bounded := Route{k: 10, recall: 0.95, Crowded: -35, sparse: -20}
+	for _, r := range []Route{bounded.union(Route{}), Route{}.union(bounded)} {
+		if r.Crowded != bounded.Crowded || r.sparse != bounded.sparse {
+			t.Errorf("bounds %v and %v", r.Crowded, r.sparse)
 		}
 	}
 }

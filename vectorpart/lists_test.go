@@ -1,11 +1,14 @@
 package vectorpart
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"gonum.org/v1/gonum/floats"
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/distance"
@@ -23,21 +26,25 @@ const (
 
 // BenchmarkRankedLists counts the work of searches on eight shards, as coverage chooses the shards, and as a router would
 // that ranked the lists of all shards as one index. Rows are placed as in a table, and each shard clusters its own. Each
-// method gets the least thresholds that reach the recall on the very queries that are counted.
+// method gets the least thresholds that reach the recall on the very queries that are counted, with and without weights.
 func BenchmarkRankedLists(b *testing.B) {
 	sets := map[string]func(*testing.B) vectordata.Set{"generated": generatedSet, "words": wordSet}
 	for name, load := range sets {
-		b.Run(name, func(b *testing.B) {
-			t := newListedTable(b, load(b))
-			for method, m := range map[string]listedMethod{
-				"coverage":          {shares: func(q *listedQuery) []float64 { return q.covered }},
-				"without-landmarks": {shares: func(q *listedQuery) []float64 { return q.byCells }},
-				"ranked-lists":      {shares: t.sharesByLists, ranksAll: true},
-				"oracle":            {shares: t.trueShares, ranksAll: true},
-			} {
-				b.Run(method, func(b *testing.B) { t.report(b, m) })
-			}
-		})
+		for _, cells := range []int{16 * listedShards, 32 * listedShards} {
+			b.Run(fmt.Sprintf("%s/cells=%d", name, cells), func(b *testing.B) { newListedTable(b, load(b), cells).compare(b) })
+		}
+	}
+}
+
+func (t *listedTable) compare(b *testing.B) {
+	for method, m := range map[string]listedMethod{
+		"coverage":          {shares: func(q *listedQuery) []float64 { return q.covered }},
+		"without-landmarks": {shares: func(q *listedQuery) []float64 { return q.byCells }},
+		"ranked-lists":      {shares: t.sharesByLists, ranksAll: true},
+		"oracle":            {shares: t.trueShares, ranksAll: true},
+	} {
+		b.Run(method, func(b *testing.B) { t.report(b, m, 1) })
+		b.Run(method+"-weighted", func(b *testing.B) { t.report(b, m, weightRounds) })
 	}
 }
 
@@ -93,8 +100,8 @@ type listedQuery struct {
 	covered, byCells []float64 // shares by shard: as coverage predicts them, and as its distance rule alone does
 }
 
-func newListedTable(b *testing.B, s vectordata.Set) *listedTable {
-	p, _ := placed(b, s.Rows, listedShards)
+func newListedTable(b *testing.B, s vectordata.Set, cells int) *listedTable {
+	p, _ := placedIn(b, distance.L2, s.Rows, listedShards, cells)
 	shardOf := func(cell uint32) int {
 		o, _ := p.Owner(cell)
 		return int(o.Shard) - 1
@@ -176,8 +183,8 @@ func (t *listedTable) rank(query []float32) (onShard, onAll []float64) {
 	return onShard, onAll
 }
 
-// sharesByLists weighs the rows of each list by a power of its distance. That asks fewer shards than going by each shard's
-// first list does, with or without the last hit's distance, or than an exponential weight.
+// sharesByLists weighs the rows of each list by a power of its distance. The shards after the first are then chosen with
+// the distance of that one's last hit, by a rule that was fitted to both sets.
 func (t *listedTable) sharesByLists(q *listedQuery) []float64 {
 	shares, total := make([]float64, listedShards), 0.0
 	for i, l := range t.lists {
@@ -185,9 +192,16 @@ func (t *listedTable) sharesByLists(q *listedQuery) []float64 {
 		shares[l.shard] += weight
 		total += weight
 	}
-	for i := range shares {
-		shares[i] /= total
+	first := slices.Repeat([]float64{math.Inf(1)}, listedShards) // the distance of each shard's nearest centre
+	for i, l := range t.lists {
+		first[l.shard] = min(first[l.shard], q.onShard[i])
 	}
+	lead := slices.Index(shares, slices.Max(shares))
+	for s := range shares {
+		gap := (first[s] - first[lead]) / q.lastOn[lead]
+		shares[s] = math.Pow(shares[s]/total, 0.45) * math.Exp(-4*gap) * math.Pow(q.lastOn[lead]/first[lead], 4)
+	}
+	shares[lead] = math.Inf(1)
 	return shares
 }
 
@@ -233,34 +247,50 @@ func (t *listedTable) leastEffort(recall float64, needed func(query, list int) f
 	return all[int(recall*float64(len(all)))]
 }
 
-func (t *listedTable) report(b *testing.B, m listedMethod) {
+// report counts the work of a method. Each round but the first has the weights that the one before has corrected.
+func (t *listedTable) report(b *testing.B, m listedMethod, rounds int) {
 	shards, lists := make([][]float64, len(t.queries)), make([][]float64, len(t.queries))
 	for b.Loop() {
 		for i := range t.queries {
 			shards[i], lists[i] = t.needs(&t.queries[i], m)
 		}
 	}
-	forShards := t.leastEffort(shardsRecall, func(query, list int) float64 { return shards[query][t.lists[list].shard] })
+	equal := slices.Repeat([]float64{1}, listedShards)
+	h := cellLayout{shards: listedShards, weights: equal}
+	var asks func(query, shard int) bool
+	var requests []float64
+	for range rounds {
+		weights := h.weights
+		need := func(query, shard int) float64 { return shards[query][shard] / weights[shard] }
+		effort := t.leastEffort(shardsRecall, func(query, list int) float64 { return need(query, t.lists[list].shard) })
+		asks = func(query, shard int) bool { return need(query, shard) <= effort }
+		requests = t.requests(asks)
+		h.weights = h.corrected(requests, equal)
+	}
 	onAsked := func(query, list int) float64 {
-		if shards[query][t.lists[list].shard] > forShards {
+		if !asks(query, t.lists[list].shard) {
 			return math.Inf(1)
 		}
 		return lists[query][list]
 	}
 	onOne := func(query, list int) float64 { return t.queries[query].onAll[list] / t.queries[query].last }
-	asked, total := make([]float64, listedShards), 0.0
-	for _, needs := range shards {
-		for shard, need := range needs {
-			if need <= forShards {
-				asked[shard]++
-				total++
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(floats.Sum(requests)/float64(len(t.queries)), "shards")
+	b.ReportMetric(slices.Max(requests)/float64(len(t.queries)), "on-busiest")
+	b.ReportMetric(t.codes(onAsked)/t.codes(onOne), "codes-ratio")
+}
+
+// requests returns the number of queries that ask each shard.
+func (t *listedTable) requests(asks func(query, shard int) bool) []float64 {
+	out := make([]float64, listedShards)
+	for query := range t.queries {
+		for shard := range out {
+			if asks(query, shard) {
+				out[shard]++
 			}
 		}
 	}
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(total/float64(len(t.queries)), "shards")
-	b.ReportMetric(slices.Max(asked)/float64(len(t.queries)), "on-busiest")
-	b.ReportMetric(t.codes(onAsked)/t.codes(onOne), "codes-ratio")
+	return out
 }
 
 // codes returns the rows in the lists that all queries visit to reach their recall.

@@ -100,7 +100,8 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 		if err := coverage.fits(set); err != nil {
 			return nil, err
 		}
-		p.curves, p.variance = coverage.curvesOn(p.layout), varianceOf(set)
+		p.layout, p.curves = coverage.on(p.layout)
+		p.variance = varianceOf(set)
 	}
 	return p, nil
 }
@@ -180,13 +181,14 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.layout.aim(recall), p.stratum(p.coverage, seen)); ok {
-			ask, r = p.gather(predicted, threshold), p.firstPass(p.coverage, q, seen, k, recall)
+			most := p.uncoveredMax(p.coverage, p.coverage.curves, seen, k, recall)
+			ask, r = p.gather(order, predicted, threshold, most), p.firstPass(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("enough for the recall target, threshold %.2g", threshold)
 		} else {
 			reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
-		}
-		for i, m := range predicted {
-			order[i] = p.set.Cells[m.cell].ID
+			for i, m := range predicted {
+				order[i] = p.set.Cells[m.cell].ID
+			}
 		}
 	}
 	ask = max(1, min(ask, len(order)))
@@ -202,31 +204,31 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	return p.finish(r), nil
 }
 
-// gather moves the cells to ask at a threshold to the front of predicted, and returns their number.
-func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
-	c := p.layout.choose(predicted, threshold)
-	n, rest := 0, make([]cellMass, 0, len(predicted))
+// gather fills order with the IDs of the predicted cells, first those that cellLayout.choose selects, and returns their
+// number.
+func (p *Partitioner) gather(order []uint32, predicted []cellMass, threshold, most float64) (n int) {
+	c, rest := p.layout.choose(predicted, threshold, most), len(order)
 	for i, m := range predicted {
-		if !c.has(m.cell, i) {
-			rest = append(rest, m)
-			continue
+		if c.has(m.cell, i) {
+			order[n] = p.coverage.cells[m.cell]
+			n++
+		} else {
+			rest--
+			order[rest] = p.coverage.cells[m.cell]
 		}
-		predicted[n] = m
-		n++
 	}
-	copy(predicted[n:], rest)
+	slices.Reverse(order[n:])
 	return n
 }
 
 // finish fills in the route's Shards from its Cells.
 func (p *Partitioner) finish(r Route) Route {
-	for _, cell := range r.Cells {
-		if o, ok := p.owners.Owner(cell); ok {
-			r.Shards = append(r.Shards, o.Shard)
+	for i := range p.owners.Indexes(r.Cells) {
+		shard := p.owners.Cells[i].Shard
+		if at, ok := slices.BinarySearch(r.Shards, shard); !ok {
+			r.Shards = slices.Insert(r.Shards, at, shard)
 		}
 	}
-	slices.Sort(r.Shards)
-	r.Shards = slices.Compact(r.Shards)
 	return r
 }
 

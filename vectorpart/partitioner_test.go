@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -231,7 +232,8 @@ func TestLearnOddData(t *testing.T) {
 
 func TestEncode(t *testing.T) {
 	f, _ := fix(t)
-	for _, c := range []*Coverage{f.coverage.Settle(f.set, ownerMap(ownersOf(f.set, 4))), nil} {
+	owners := ownerMap(ownersOf(f.set, 4))
+	for _, c := range []*Coverage{f.coverage.Settle(f.set, owners, equalShards(owners)), f.coverage.Settle(f.set, owners, nil), nil} {
 		raw := Encode(f.set, c)
 		set, back, err := Decode(raw)
 		if err != nil {
@@ -324,7 +326,7 @@ func FuzzDecode(f *testing.F) {
 
 func BenchmarkRoute(b *testing.B) {
 	base := clustered(8000, 100, 60, 1)
-	for _, k := range []int{64, 512} {
+	for _, k := range []int{64, 256, 512} {
 		b.Run(fmt.Sprintf("cells=%d/dims=100", k), func(b *testing.B) {
 			set, err := centroids.Train(base, centroids.Options{K: k, Metric: distance.L2, Iterations: 3})
 			if err != nil {
@@ -338,8 +340,8 @@ func BenchmarkRoute(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			for b.Loop() {
-				if _, err := p.Route(base[0], 10, 0.95); err != nil {
+			for i := 0; b.Loop(); i++ {
+				if _, err := p.Route(base[i%len(base)], 10, 0.95); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -394,6 +396,14 @@ func ownerMap(set cluster.CellSet) map[uint32]cluster.ShardID {
 	return owners
 }
 
+// equalShards returns the owners as shards of the usual weight.
+func equalShards(owners map[uint32]cluster.ShardID) (shards []Shard) {
+	for _, id := range slices.Compact(slices.Sorted(maps.Values(owners))) {
+		shards = append(shards, Shard{id, 100})
+	}
+	return shards
+}
+
 // TestHolding: the more rows a table has beside those of the sample, the fewer cells have the
 // neighbours of a query, and they are found as often.
 func TestHolding(t *testing.T) {
@@ -414,7 +424,7 @@ func TestSettle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settled := f.coverage.Settle(f.set, owners)
+	settled := f.coverage.Settle(f.set, owners, nil)
 	ask := func(c *Coverage, owners cluster.CellSet) (sum int) {
 		p, err := New(f.set, c, owners)
 		if err != nil {

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// stayingPrice is the relative increase in shards asked, over the result of Assign, that Reassign accepts in
+	// stayingPrice is the relative increase in the cost of searches, over the result of Assign, that Reassign accepts in
 	// order to keep rows on their shards.
 	stayingPrice = 0.02
 	// stayingHeat is the fraction of annealHeat at which Reassign starts annealing: enough to improve the
 	// boundaries between shards, but not to rearrange many cells.
-	stayingHeat = 0.25
+	stayingHeat = 0.3
 )
 
 // Reassign is Assign for cells that replace those of a trained placement. It starts from the shard on which
 // former places each new centroid, so that most rows change only their cell, and indexes keep their lists. If
-// searches would then ask noticeably more shards, or a shard would be too full, it returns the result of
+// searches would then cost noticeably more, or a shard would be too full, it returns the result of
 // Assign.
 func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Partitioner) (map[uint32]cluster.ShardID, error) {
 	fresh, err := grouped(set, coverage, shards)
@@ -41,7 +41,7 @@ func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Pa
 		return nil, err
 	}
 	g.anneal(forecasts, stayingHeat*annealHeat, rand.New(rand.NewPCG(coverage.Generation, 3)))
-	if g.fullest() > max(slackRatio, fresh.fullest()) || newDemand(g, forecasts).asked() > (1+stayingPrice)*newDemand(fresh, forecasts).asked() {
+	if g.fullest() > max(slackRatio, fresh.fullest()) || newDemand(g, forecasts).cost() > (1+stayingPrice)*newDemand(fresh, forecasts).cost() {
 		return fresh.owners(), nil
 	}
 	return g.owners(), nil

@@ -31,7 +31,7 @@ func TestReassign(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := New(set, coverage.Settle(set, owners), cellSet(owners))
+		p, err := New(set, coverage.Settle(set, owners, equalShards(owners)), cellSet(owners))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -273,7 +273,8 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 		return p.Route(q, k, recall)
 	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
-	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), p.firstPass(b.coverage, q, seen, k, recall)
+	most := p.uncoveredMax(b.coverage, b.coverage.layoutCurves, seen, k, recall)
+	c, r := b.choose(b.steps(seen, predicted), predicted, min(threshold, most)), p.firstPass(b.coverage, q, seen, k, recall)
 	for i, m := range predicted {
 		if id := p.set.Cells[m.cell].ID; c.has(m.cell, i) || id == near[0].Cell {
 			r.Cells = append(r.Cells, id)

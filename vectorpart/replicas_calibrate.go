@@ -169,8 +169,8 @@ func (b *Borders) fill(l *calibrator, rows []scoredRow) {
 func (b *Borders) finding(t trial, rows []scoredRow) finding {
 	predicted := b.coverage.predict(b.coverage.shape, t.queryView)
 	steps, ranks := b.steps(t.queryView, predicted), t.ranks(predicted)
-	copies := make([]replicaCell, len(t.rows)) // the zero value is never asked, and stands for no replica
-	for i, row := range t.rows {
+	copies := make([]replicaCell, len(t.sought)) // the zero value is never asked, and stands for no replica
+	for i, row := range t.sought {
 		if at, ok := b.replicaCellOf(rows[row]); ok {
 			copies[i] = b.replicaCells[at]
 		}

@@ -7,12 +7,14 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/distance"
 )
 
 // cellLayout maps each cell to its shard. Shards are numbered from 0, in the order of their first cells.
 type cellLayout struct {
-	of     []int // by index of the cell
-	shards int
+	of      []int // by index of the cell
+	shards  int
+	weights []float64 // by shard, from weightMin to 1: see weights.go. nil: all are 1
 }
 
 func layoutOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) cellLayout {
@@ -52,26 +54,40 @@ func (c *choice) shards() (n int) {
 // cells of the shards that it asks. It is small, because more cells on a shard cost far less than another shard.
 const tail = 0.02
 
-// choose selects the fewest shards that leave at most threshold of the predicted neighbours uncovered, and
-// all their cells but a negligible tail. predicted has all cells, greatest share first.
-func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
-	mass, order := make([]float64, h.shards), make([]int, h.shards)
-	for _, m := range predicted {
-		mass[h.of[m.cell]] += float64(m.mass)
+// missesMax is the most that one search plans to miss, as a multiple of what its recall target permits. Thresholds hold on
+// average, so easy queries would otherwise let a kind of rows whose neighbours are scattered fall far below the target.
+const missesMax = 1.25
+
+// sharedMissesMax replaces missesMax in a tight cluster by inner product. Its queries share their neighbours, so they all
+// miss the same ones, and no average makes up for that.
+const sharedMissesMax = 0.4
+
+// uncoveredMax returns the most of its predicted neighbours that a search for k rows may leave uncovered. c
+// predicts coverageK rows of its sample, without replicas. Where curves show that the search misses fewer than that, as
+// in a larger table, the limit grows as the threshold does.
+func (p *Partitioner) uncoveredMax(c *Coverage, curves []curve, seen queryView, k int, recall float64) float64 {
+	if p.validating {
+		return 1
 	}
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(mass[b], mass[a]) })
-	c, uncovered := choice{shardOf: h.of, asked: make([]bool, h.shards)}, 1.0
-	for _, s := range order {
-		if uncovered <= threshold {
-			break
+	if p.set.Metric == distance.InnerProduct {
+		if _, tight := c.remoteFrom(seen); tight {
+			return max(sharedMissesMax*(1-recall), slack)
 		}
-		uncovered -= mass[s]
-		c.asked[s] = true
 	}
-	enough := uncovered + threshold*tail
+	most := max(missesMax*(1-recall), 1-recall+slack) // predictions are no more accurate than slack
+	own, _ := c.threshold(curves, k, p.rows, recall, noStratum)
+	if predicted, ok := c.threshold(c.curves, coverageK, float64(c.SampleRows), recall, noStratum); ok && own > predicted {
+		return most * own / predicted
+	}
+	return most
+}
+
+// choose selects shards as ask does, and all their cells but a negligible tail. predicted has all cells, greatest share
+// first.
+func (h cellLayout) choose(predicted []cellMass, threshold, most float64) choice {
+	asked, uncovered := h.ask(h.masses(predicted), threshold, most)
+	c := choice{shardOf: h.of, asked: asked}
+	enough := uncovered + min(threshold, most)*tail
 	for uncovered = 1; c.cells < len(predicted) && uncovered > enough; c.cells++ {
 		if m := predicted[c.cells]; c.asked[h.of[m.cell]] {
 			uncovered -= float64(m.mass)
@@ -80,32 +96,68 @@ func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
 	return c
 }
 
+// masses returns each shard's share of the predicted neighbours.
+func (h cellLayout) masses(predicted []cellMass) []float64 {
+	mass := make([]float64, h.shards)
+	for _, m := range predicted {
+		mass[h.of[m.cell]] += float64(m.mass)
+	}
+	return mass
+}
+
+// ask selects the shard with the greatest mass, and the fewest others that leave a weighted mass of at most threshold
+// uncovered, and a plain mass of at most most. It also returns that plain mass.
+func (h cellLayout) ask(mass []float64, threshold, most float64) (asked []bool, uncovered float64) {
+	order, first := make([]int, h.shards), slices.Index(mass, slices.Max(mass))
+	for s := range order {
+		order[s] = s
+	}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(mass[a]*h.weight(a), mass[b]*h.weight(b)), b-a) })
+	asked, weighted := make([]bool, h.shards), 0.0
+	for _, s := range order {
+		if s != first {
+			weighted += mass[s] * h.weight(s)
+		}
+		if asked[s] = s == first || !(weighted <= threshold && uncovered+mass[s] <= most); !asked[s] {
+			uncovered += mass[s]
+		}
+	}
+	return asked, uncovered
+}
+
 // Settle returns a copy of the coverage that is also calibrated for one assignment of cells to shards. The
 // thresholds of [Learn] hold for any assignment, and are mostly stricter than needed, because asking a whole shard
 // covers more neighbours than the threshold requires. Routing falls back to them as soon as a cell changes its
 // shard, and always uses them with more than 16 shards. The copy drops the held-out queries that Learn has kept.
-func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID) *Coverage {
+//
+// Routes spread their work over the given shards by their weights, as far as the data permit. Without shards the result
+// has a stored form that release 0.6.0 reads.
+func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID, shards []Shard) *Coverage {
 	next := *c
-	next.heldOut = nil
 	if c.heldOut == nil {
 		return &next
 	}
+	next.heldOut, next.weighed = nil, len(shards) > 0
 	h := layoutOf(set.Cells, func(cell uint32) cluster.ShardID { return owners[cell] })
 	if h.shards > layoutShardsMax {
 		return &next
+	}
+	if next.weighed {
+		h.weights = c.fitWeights(set, h, h.capacities(set, owners, shards))
 	}
 	next.layout = h
 	next.layoutCurves = c.measure(func(t trial) finding {
 		predicted := c.predict(c.shape, t.queryView)
 		ranks := t.ranks(predicted)
 		return func(threshold float64) (func(int) bool, int) {
-			chosen := h.choose(predicted, threshold)
+			chosen := h.choose(predicted, threshold, 1)
 			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }, chosen.shards()
 		}
 	})
+	steps := h.laxerSteps()
 	for i, curve := range next.layoutCurves { // the recall for any layout is a lower bound
-		for j := range curve.recall {
-			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j])
+		for j := steps; j < len(curve.recall); j++ {
+			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j-steps])
 		}
 	}
 	return &next
@@ -125,13 +177,13 @@ func (h cellLayout) aim(recall float64) float64 {
 	return recall
 }
 
-// curvesOn returns the curves that were calibrated for layout h, if there are any, and otherwise those for
-// any layout.
-func (c *Coverage) curvesOn(h cellLayout) []curve {
+// on returns layout h with the weights and curves that were calibrated for it, if there are any, and otherwise with the
+// curves for any layout.
+func (c *Coverage) on(h cellLayout) (cellLayout, []curve) {
 	if len(c.layoutCurves) > 0 && slices.Equal(c.layout.of, h.of) {
-		return c.layoutCurves
+		return c.layout, c.layoutCurves
 	}
-	return c.curves
+	return h, c.curves
 }
 
 // heldOutSet holds the held-out queries of a calibration, and the number of rows among which they were run.

@@ -20,7 +20,9 @@ func (r Route) union(was Route) Route {
 	r.Shards = slices.Concat(r.Shards, was.Shards)
 	slices.Sort(r.Shards)
 	r.Shards = slices.Compact(r.Shards)
-	r.Crowded = max(r.Crowded, was.Crowded)
+	if r.Crowded == 0 || was.Crowded != 0 && was.Crowded > r.Crowded {
+		r.Crowded = was.Crowded
+	}
 	if r.k == 0 || was.k != 0 && was.sparse < r.sparse {
 		r.sparse = was.sparse
 	}

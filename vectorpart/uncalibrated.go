@@ -100,7 +100,7 @@ func (p *Partitioner) firstPass(c *Coverage, q []float32, seen queryView, k int,
 	bound := c.nearness.outlying
 	return Route{
 		Crowded: c.denseBound(q, seen, cmp.Or(p.fewest, k), p.rows),
-		sparse:  c.sparseBound(q, seen, k, p.rows),
+		sparse:  min(c.sparseBound(q, seen, k, p.rows), p.coverage.longRowsBound(q, &c.model, seen, p.rows)),
 		k:       k, recall: recall, outlying: bound > 0 && outlying(seen.near, p.variance) > bound,
 	}
 }

@@ -60,45 +60,66 @@ func TestUncalibratedRows(t *testing.T) {
 	if raceDetector {
 		t.Skip("measured without the race detector")
 	}
+	for _, m := range sampledMetrics(t) {
+		most, tables := 1.25, uint64(3)
+		if m == distance.InnerProduct { // a single uncalibrated row counts
+			most, tables = 1.35, 8 // the price of one varies by 0.03 around 1.31, even with a processor's rounding
+		}
+		prices := map[string]float64{}
+		for seed := range tables {
+			for name, price := range checkUncalibratedRows(t, m, seed+1) {
+				prices[name] += price / float64(tables)
+			}
+		}
+		for name, price := range prices {
+			if t.Logf("%s: %.2f times the shards", name, price); price > most {
+				t.Errorf("%s: more than %.2f times the shards", name, most)
+			}
+		}
+	}
+}
+
+// checkUncalibratedRows checks the recall in one table. For each case whose queries resemble the calibrated rows, it returns
+// the shards asked, over those asked if no row counts as uncalibrated.
+func checkUncalibratedRows(t *testing.T, m distance.Metric, seed uint64) (prices map[string]float64) {
 	const n, uncalibrated = 3000, 600
-	all := clustered(n+uncalibrated+300, 32, 30, 2)
+	all := clustered(n+uncalibrated+300, 32, 30, seed)
 	for _, v := range all {
 		for i := range v {
 			v[i] /= 1 + float32(i)/8
 		}
 	}
 	same, other := all[n:], blends(all[n:])
-	for _, m := range sampledMetrics(t) {
-		a, price := newAging(t, m, all[:n], 6), 1.25
-		if m == distance.InnerProduct { // a single uncalibrated row counts
-			price = 1.35
-		}
-		for copies, p := range a.ways {
-			for _, x := range []struct {
-				name                  string
-				uncalibrated, queries [][]float32
-				drift                 bool
-			}{
-				{"like the new", other[:uncalibrated], other[uncalibrated:], true},
-				{"like the old", other[:uncalibrated], same[uncalibrated:], false},
-				{"more of the same", same[:uncalibrated/4], same[uncalibrated:], false},
-			} {
-				s := a.with(t, x.uncalibrated, x.queries)
-				got := s.route(t, p, 0.95)
-				s.uncalibrated = 0
-				ageless := s.route(t, p, 0.95)
-				text := fmt.Sprintf("%v, copies %d, %s: %.3f on %.2f shards, without ages %.3f on %.2f", m, copies, x.name, got.recall, got.shards, ageless.recall, ageless.shards)
-				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 || !x.drift && got.shards > price*ageless.shards {
-					t.Error(text)
-				}
+	a, prices := newAging(t, m, all[:n], 6), map[string]float64{}
+	for copies, p := range a.ways {
+		for _, x := range []struct {
+			name                  string
+			uncalibrated, queries [][]float32
+			drift                 bool
+		}{
+			{"like the new", other[:uncalibrated], other[uncalibrated:], true},
+			{"like the old", other[:uncalibrated], same[uncalibrated:], false},
+			{"more of the same", same[:uncalibrated/4], same[uncalibrated:], false},
+		} {
+			s := a.with(t, x.uncalibrated, x.queries)
+			got := s.route(t, p, 0.95)
+			s.uncalibrated = 0
+			ageless := s.route(t, p, 0.95)
+			name := fmt.Sprintf("%v, copies %d, %s", m, copies, x.name)
+			if got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 {
+				t.Errorf("%s, seed %d: recall %.3f, and %.3f without ages", name, seed, got.recall, ageless.recall)
 			}
-		}
-		for want, rows := range map[bool][][]float32{true: same, false: other} {
-			if got, err := a.ways[1].Holds(slices.Concat(all[:n], rows), rows); got != want || err != nil {
-				t.Errorf("%v: holds %t, want %t: %v", m, got, want, err)
+			if !x.drift {
+				prices[name] = got.shards / ageless.shards
 			}
 		}
 	}
+	for want, rows := range map[bool][][]float32{true: same, false: other} {
+		if got, err := a.ways[1].Holds(slices.Concat(all[:n], rows), rows); got != want || err != nil {
+			t.Errorf("%v, seed %d: holds %t, want %t: %v", m, seed, got, want, err)
+		}
+	}
+	return prices
 }
 
 // BenchmarkUncalibratedRows counts what searches at 0.95 find in a table of 12,000 rows on 8 shards that has got

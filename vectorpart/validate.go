@@ -3,6 +3,8 @@ package vectorpart
 import (
 	"math"
 	"slices"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 const (
@@ -28,6 +30,12 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 		return s.mean+2*s.standardError >= checkedRecall
 	})
 	return !ok && err == nil, err
+}
+
+// Lenient reports whether the table may have a calibration by inner product of a release up to 0.6.0. Its bound for sparse
+// regions is too wide, so searches near deleted rows miss their target until the table is calibrated again.
+func (p *Partitioner) Lenient() bool {
+	return p.coverage != nil && !p.coverage.weighed && p.set.Metric == distance.InnerProduct
 }
 
 // score is the mean recall of some searches, with its standard error.

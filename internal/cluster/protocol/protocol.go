@@ -59,6 +59,9 @@ const (
 	// NumberedKeys numbers the rows of a joint step that changes primary keys, which the reader orders by their unique values.
 	NumberedKeys Version = 21
 
+	// ShardWeights adds version 8 of a table's coverage, which has a routing weight for each shard.
+	ShardWeights Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.
