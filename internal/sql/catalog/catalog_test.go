@@ -131,8 +131,16 @@ func TestEditConflicts(t *testing.T) {
 	}
 	renamed := table.Clone()
 	renamed.Name = "u"
+	marker, err := sql.ParseExpr("42") // parsing the relation again would replace it
+	if err != nil {
+		t.Fatal(err)
+	}
+	table.Columns[0].defaultExpr = marker
 	if err := e.ReplaceRelation(renamed); types.CodeOf(err) != "42P07" {
 		t.Errorf("renaming onto another: %v, want 42P07", err)
+	}
+	if table.Columns[0].defaultExpr != marker {
+		t.Error("a refused replacement wrote to the relation, which sessions may be reading")
 	}
 	if r, ok := e.Catalog().Relation("public", "t"); !ok || r != table {
 		t.Error("a refused replacement removed the relation")

@@ -119,7 +119,7 @@ func (e *Edit) ReplaceRelation(r *Relation) error {
 	r.Database = old.Database
 	e.draft.remove(old)
 	if err := e.draft.put(r); err != nil {
-		if restore := e.draft.put(old); restore != nil {
+		if restore := e.draft.enter(old); restore != nil { // not parsed again: sessions read it
 			return restore
 		}
 		return err
