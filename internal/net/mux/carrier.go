@@ -217,13 +217,13 @@ func (c *carrier) take(kind byte, id uint32, n int, data []byte) (opened *Stream
 	case s == nil: // it has been closed here
 		return nil, nil
 	case kind == frameData:
-		s.buffer(data)
+		s.in.write(data)
 	case kind == frameCredit:
 		s.credit += n
 	default:
 		s.hungUp = true
 	}
-	if s.in.Len()+s.owed > s.window || s.credit > windowMax {
+	if s.in.length+s.owed > s.window || s.credit > windowMax {
 		return nil, fmt.Errorf("%w: stream %d is beyond its window", errProtocol, id)
 	}
 	s.changed.Broadcast()

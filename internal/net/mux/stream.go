@@ -1,7 +1,6 @@
 package mux
 
 import (
-	"bytes"
 	"io"
 	"net"
 	"os"
@@ -17,21 +16,18 @@ type Stream struct {
 	id      uint32
 	changed sync.Cond
 
-	in     bytes.Buffer // has come and was not read
-	window int          // of what comes
-	owed   int          // bytes read that the peer has not heard of
-	run    int          // bytes read since the last Write
-	credit int          // bytes that may be sent
-	hungUp bool         // the peer has closed it
+	in     queue // has come and was not read
+	window int   // of what comes
+	owed   int   // bytes read that the peer has not heard of
+	run    int   // bytes read since the last Write
+	credit int   // bytes that may be sent
+	hungUp bool  // the peer has closed it
 	closed bool
 
 	reading, writing deadline
 }
 
 var _ net.Conn = (*Stream)(nil)
-
-// keepBytes is the largest buffer that a stream keeps when all of it has been read.
-const keepBytes = 2 * frameMax
 
 func (s *Stream) Read(b []byte) (int, error) {
 	s.c.mu.Lock()
@@ -42,7 +38,7 @@ func (s *Stream) Read(b []byte) (int, error) {
 			return 0, s.failure("read", net.ErrClosed)
 		case s.reading.passed:
 			return 0, s.failure("read", os.ErrDeadlineExceeded)
-		case s.in.Len() > 0 || len(b) == 0:
+		case s.in.length > 0 || len(b) == 0:
 			return s.give(b), nil
 		case s.hungUp:
 			return 0, io.EOF
@@ -52,29 +48,9 @@ func (s *Stream) Read(b []byte) (int, error) {
 	}
 }
 
-// largeBuffers are empty receive buffers that are too large for an idle stream to keep. A stream with a long result
-// empties its buffer often, and would otherwise grow a new one each time.
-var largeBuffers sync.Pool
-
-// buffer keeps received data for Read.
-func (s *Stream) buffer(data []byte) {
-	if s.in.Cap() <= keepBytes && s.in.Len()+len(data) > keepBytes {
-		if large, ok := largeBuffers.Get().(*bytes.Buffer); ok {
-			large.Reset()
-			large.Write(s.in.Bytes())
-			s.in = *large
-		}
-	}
-	s.in.Write(data)
-}
-
 // give fills b with what has come, and lets the peer send more.
 func (s *Stream) give(b []byte) int {
-	n := copy(b, s.in.Next(len(b)))
-	if s.in.Len() == 0 && s.in.Cap() > keepBytes {
-		largeBuffers.Put(new(s.in))
-		s.in = bytes.Buffer{}
-	}
+	n := s.in.read(b)
 	s.run += n
 	if s.owed += n; s.owed >= s.window/4 {
 		more := 0
@@ -122,7 +98,7 @@ func (s *Stream) Close() error {
 	if s.closed {
 		return s.failure("close", net.ErrClosed)
 	}
-	s.closed, s.in = true, bytes.Buffer{}
+	s.closed, s.in = true, queue{}
 	s.releaseWindow()
 	s.reading.stop()
 	s.writing.stop()
@@ -135,7 +111,7 @@ func (s *Stream) Close() error {
 func (s *Stream) Peek() (unread int, ended bool) {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	return s.in.Len(), s.closed || s.hungUp || s.c.mu.err != nil
+	return s.in.length, s.closed || s.hungUp || s.c.mu.err != nil
 }
 
 // wake has all who wait look at the stream again.
