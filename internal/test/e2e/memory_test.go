@@ -58,10 +58,12 @@ func TestMemoryBudget(t *testing.T) {
 	m.stall()
 	finishSlow := m.beSlow()
 
-	var fitting, crowded effort
+	// The speed of a shared machine drifts, so each crowded run lies between two with few clients.
+	var crowded effort
+	fitting := m.run(clientsThatFit, 2)
 	for began := time.Now(); !t.Failed(); {
-		fitting.add(m.run(clientsThatFit, 2))
 		crowded.add(m.run(10*clientsThatFit, 8))
+		fitting.add(m.run(clientsThatFit, 2))
 		if time.Since(began) >= *memoryFor {
 			break
 		}
