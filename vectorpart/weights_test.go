@@ -90,3 +90,21 @@ func TestStoredCoverage(t *testing.T) {
 		}
 	}
 }
+
+// TestStoredRemoteRows reads the fields of version 8 that only a table with tight clusters has, by inner product.
+func TestStoredRemoteRows(t *testing.T) {
+	raw, err := os.ReadFile("testdata/coverage8-ip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	set, coverage, err := Decode(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := coverage.nearness.remote, (remoteRows{best: 12.040192563796149, slope: 0.27839974720393873}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if !bytes.Equal(Encode(set, coverage), raw) {
+		t.Error("it is written otherwise than it was read")
+	}
+}
