@@ -66,7 +66,7 @@ func TestStalledReadersHoldOnlyTheirWindows(t *testing.T) {
 			synctest.Wait()
 			return ours.(*Stream)
 		}
-		read(2 * windowMax).Close() // the carriers' own buffers grow
+		defer read(2 * windowMax).Close() // it keeps the carrier open, whose own buffers have then grown
 		before, unread := liveHeap(), 0
 		for i := range streams {
 			stalled := read(frameMax << (i % 6))
@@ -74,7 +74,7 @@ func TestStalledReadersHoldOnlyTheirWindows(t *testing.T) {
 			n, _ := stalled.Peek()
 			unread += n
 		}
-		if held := liveHeap() - before; held > unread+streams*2*frameMax+4*backlogMax {
+		if held := liveHeap() - before; held > unread+streams*2*frameMax+2*backlogMax {
 			t.Errorf("%d unread bytes take %d", unread, held)
 		}
 		runtime.KeepAlive(result)
