@@ -87,9 +87,7 @@ func TestLongRowsBesideTightCluster(t *testing.T) {
 	}{{2400, 0.08}, {2400, 0.15}, {400, 0.08}, {400, 0.4}, {2400, 0.25}} {
 		rng := rand.New(rand.NewPCG(uint64(seed), 1))
 		usual := scattered(rng, n+queries, 0.6, scattered(rng, 20, 1)...)
-		for _, v := range usual {
-			vek32.MulNumber_Inplace(v, float32(math.Exp(rng.NormFloat64()/2)))
-		}
+		varyLengths(rng, usual, 0.5)
 		tight := scattered(rng, x.rows+queries, 1.5*x.width, scattered(rng, 1, 1.5)...)
 		rows := slices.Concat(usual[queries:], tight[queries:])
 		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
@@ -105,6 +103,38 @@ func TestLongRowsBesideTightCluster(t *testing.T) {
 	}
 	if t.Logf("other queries ask %.2f of 4 shards", others); mean(others) > 1.6 {
 		t.Error("other queries ask too many shards")
+	}
+}
+
+// TestRareLongRow: in these tables a row that the sample lacks is better than the sample suggests. A higher target must find
+// it, also because the recall monitor corrects by raising the target.
+func TestRareLongRow(t *testing.T) {
+	if raceDetector {
+		t.Skip("measured without the race detector")
+	}
+	const queries = 40
+	for _, seed := range []uint64{17, 18} {
+		rng := rand.New(rand.NewPCG(seed, 7))
+		usual := scattered(rng, 5700, 0.6, scattered(rng, 20, 1)...)
+		varyLengths(rng, usual, 0.35)
+		tight := scattered(rng, 2400+queries, 0.05, scattered(rng, 1, 1.3)...)
+		varyLengths(rng, tight, 0.05)
+		rows := slices.Concat(usual[100:], tight[queries:])
+		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+		p := stored(t, rows[:3000]).Holding(float64(len(rows)))
+		s := newSearch(t, p, distance.InnerProduct, rows, tight[:queries], 10)
+		for _, target := range []float64{0.95, 0.99, 0.999} {
+			if got := s.route(t, p, target); got.recall < target {
+				t.Errorf("seed %d: recall %.3f for a target of %v", seed, got.recall, target)
+			}
+		}
+	}
+}
+
+// varyLengths multiplies each row by a log-normal factor.
+func varyLengths(rng *rand.Rand, rows [][]float32, deviation float64) {
+	for _, v := range rows {
+		vek32.MulNumber_Inplace(v, float32(math.Exp(rng.NormFloat64()*deviation)))
 	}
 }
 
@@ -129,9 +159,7 @@ func TestHubsOfTightCluster(t *testing.T) {
 	} {
 		rng := rand.New(rand.NewPCG(uint64(seed), 2))
 		usual := scattered(rng, x.others, 0.6, scattered(rng, 20, 1)...)
-		for _, v := range usual {
-			vek32.MulNumber_Inplace(v, float32(math.Exp(rng.NormFloat64()/2)))
-		}
+		varyLengths(rng, usual, 0.5)
 		tight := scattered(rng, x.rows+queries, x.length*x.width, scattered(rng, 1, x.length)...)
 		rows := slices.Concat(usual, tight[queries:])
 		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })

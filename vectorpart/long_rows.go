@@ -16,6 +16,8 @@ const (
 	// remoteQueries is the most held-out queries whose products with remote rows are measured, and remoteShare the share of
 	// them that exceed remoteRows.best.
 	remoteQueries, remoteShare = 1000, 0.1
+	// remoteMisses is how many rows a search misses on average if it trusts the likely best product of the table.
+	remoteMisses = 0.4
 )
 
 // remoteRows describes the products of queries in tight clusters with the sample's remote rows, over the query's length.
@@ -66,14 +68,16 @@ func (l *calibrator) remoteRows(m *model, trials []trial) remoteRows {
 
 // longRowsBound returns the distance above which remote rows may beat a query's results, in a table of the given rows. seen
 // is the view of m, which has other landmarks than c if it is that of replicas. The bound is infinite if the query is not in
-// a tight cluster, for another metric, and for a nil c.
-func (c *Coverage) longRowsBound(q []float32, m *model, seen queryView, rows float64) float64 {
+// a tight cluster, for another metric, and for a nil c. misses is how many rows the search may miss on average.
+func (c *Coverage) longRowsBound(q []float32, m *model, seen queryView, rows, misses float64) float64 {
 	if c == nil || c.nearness.remote.best == 0 {
 		return math.Inf(1)
 	}
 	if _, ok := m.remoteFrom(seen); !ok {
 		return math.Inf(1)
 	}
-	growth := math.Pow(c.scaled(1, rows), -c.nearness.remote.slope) // more rows have a greater best
+	// More rows have a greater best, and a search that may miss less must allow for a rarer one.
+	rank := c.scaled(1, rows) * min(1, misses/remoteMisses)
+	growth := math.Pow(rank, -c.nearness.remote.slope)
 	return -growth * c.nearness.remote.best * distance.Norm(q)
 }

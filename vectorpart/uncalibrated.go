@@ -97,10 +97,10 @@ func (l *calibrator) usualOutlying(trials []trial) float64 {
 
 // firstPass returns a route without cells, with the bounds by which Beyond later judges its results.
 func (p *Partitioner) firstPass(c *Coverage, q []float32, seen queryView, k int, recall float64) Route {
-	bound := c.nearness.outlying
+	bound, misses := c.nearness.outlying, float64(k)*(1-recall)
 	return Route{
 		Crowded: c.denseBound(q, seen, cmp.Or(p.fewest, k), p.rows),
-		sparse:  min(c.sparseBound(q, seen, k, p.rows), p.coverage.longRowsBound(q, &c.model, seen, p.rows)),
+		sparse:  min(c.sparseBound(q, seen, k, p.rows), p.coverage.longRowsBound(q, &c.model, seen, p.rows, misses)),
 		k:       k, recall: recall, outlying: bound > 0 && outlying(seen.near, p.variance) > bound,
 	}
 }
