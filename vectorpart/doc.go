@@ -38,7 +38,8 @@
 //     transition.go those during a move to new cells.
 //   - coverage.go is the model that predicts a query's neighbours, and bias.go its per-cell bias.
 //   - calibrate.go fits the model to a sample, with exact.go for the true neighbours, duplicates.go to
-//     count each vector once, and hubs.go for neighbours that many queries share.
+//     count each vector once, and hubs.go for neighbours that many queries share. twins.go finds the cells that
+//     it cannot tell apart.
 //   - thresholds.go measures the recall of each threshold, and strata.go adjusts it for hard queries.
 //     weights.go spreads the requests over the shards. validate.go checks whether the recall still holds.
 //   - dense_clusters.go, sparse_regions.go and uncalibrated.go decide on a second pass: when results are

@@ -38,6 +38,7 @@ type Partitioner struct {
 	validating bool         // all queries get the common threshold
 
 	curves []curve // the coverage's curves for the current layout
+	twins  twins   // of the set's cells
 }
 
 // Route lists the cells and shards that a nearest-neighbour search asks.
@@ -91,6 +92,7 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 		o, _ := owners.Owner(cell)
 		return o.Shard
 	})
+	p.twins = newTwins(set)
 	for _, o := range owners.Cells {
 		if _, ok := set.Cell(o.Cell); !ok {
 			p.retired = append(p.retired, o.Cell)
@@ -192,16 +194,30 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 	}
 	ask = max(1, min(ask, len(order)))
-	// The nearest centroid's cell is always asked: a stored vector finds its own row.
-	if at := slices.Index(order, near[0].Cell); at >= ask {
-		order = slices.Insert(slices.Delete(order, at, at+1), ask, near[0].Cell)
-		ask++
+	twins, err := p.twins.of(near[0].Cell)
+	if err != nil {
+		return Route{}, err
+	}
+	ask = include(order, ask, near[0].Cell) // so that a stored vector finds its own row
+	for _, cell := range twins {
+		ask = include(order, ask, cell)
 	}
 	if some != "" {
 		reason = fmt.Sprintf("%d of %d cells: %s", ask, len(order), some)
 	}
 	r.Cells, r.Rest, r.Reason = slices.Concat(order[:ask:ask], p.retired), order[ask:], reason
 	return p.finish(r), nil
+}
+
+// include moves a cell among the first n of order, unless it is there, and returns their new number.
+func include(order []uint32, n int, cell uint32) int {
+	at := slices.Index(order, cell)
+	if at < n {
+		return n
+	}
+	copy(order[n+1:], order[n:at])
+	order[n] = cell
+	return n + 1
 }
 
 // gather fills order with the IDs of the predicted cells, first those that cellLayout.choose selects, and returns their
