@@ -41,6 +41,18 @@ func productUnits(q []float32, seen queryView) [2]float64 {
 	return [2]float64{length, length * (1 - square(seen.marks[0].Distance)/2)}
 }
 
+// foreignHardness is the multiple of the last stratum's least hardness that hardly any query like the rows exceeds.
+const foreignHardness = 1.3
+
+// isForeign reports whether a query by inner product is unlike all those of the calibration. Its results would not show
+// that, as they do with the other metrics, and its best rows may be in any cell.
+func (p *Partitioner) isForeign(c *Coverage, q queryView) bool {
+	if p.set.Metric != distance.InnerProduct || p.validating || len(c.strata) == 0 {
+		return false
+	}
+	return hardness(q, p.variance) > foreignHardness*c.strata[len(c.strata)-1]
+}
+
 // denseProductBound computes Route.Crowded for the inner product. share is the scaled k as a fraction of
 // coverageK.
 func (n nearness) denseProductBound(q []float32, seen queryView, share float64) float64 {

@@ -217,3 +217,31 @@ func TestUnionKeepsBounds(t *testing.T) {
 		}
 	}
 }
+
+// TestQueriesUnlikeRows: as in a recommender, whose users' vectors are not distributed like those of its items.
+func TestQueriesUnlikeRows(t *testing.T) {
+	if raceDetector {
+		t.Skip("measured without the race detector")
+	}
+	const queries = 200
+	for seed, x := range []struct {
+		clusters int
+		width    float64
+	}{{8, 0.3}, {20, 0.6}, {200, 0.5}} {
+		rng := rand.New(rand.NewPCG(uint64(seed), 3))
+		all := scattered(rng, 5000+queries, x.width, scattered(rng, x.clusters, 1)...)
+		rows, usual := all[queries:], all[:queries]
+		p := stored(t, rows)
+		for kind, asked := range map[string][][]float32{"random": scattered(rng, queries, 1), "noisy": scattered(rng, queries, 1.5, usual...)} {
+			s := newSearch(t, p, distance.InnerProduct, rows, asked, 10)
+			copied, _ := s.copy(t, p, rows, 0.25)
+			without, with := s.route(t, p, 0.95), s.route(t, copied, 0.95)
+			if min(without.recall, with.recall) < 0.95 {
+				t.Errorf("%+v, %s queries: recall %.3f, and %.3f with replicas", x, kind, without.recall, with.recall)
+			}
+		}
+		if got := newSearch(t, p, distance.InnerProduct, rows, usual, 10).route(t, p, 0.95); got.shards > 1.4 {
+			t.Errorf("%+v: queries like the rows ask %.2f of 4 shards", x, got.shards)
+		}
+	}
+}

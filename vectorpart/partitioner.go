@@ -175,11 +175,14 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	case recall >= 1 || recall != recall:
 	case p.coverage == nil:
 		ask = int(math.Ceil(distanceShare(recall) * float64(len(order))))
-		reason = fmt.Sprintf("%d nearest cells: not calibrated yet", ask)
 	default:
 		seen, err := p.coverage.observe(q, near)
 		if err != nil {
 			return Route{}, err
+		}
+		if p.isForeign(p.coverage, seen) {
+			reason = "all cells: few rows resemble the query"
+			break
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.layout.aim(recall), p.stratum(p.coverage, seen)); ok {
@@ -194,30 +197,36 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 	}
 	ask = max(1, min(ask, len(order)))
-	twins, err := p.twins.of(near[0].Cell)
-	if err != nil {
+	if ask, err = p.includeNearest(order, ask, near[0].Cell); err != nil {
 		return Route{}, err
-	}
-	ask = include(order, ask, near[0].Cell) // so that a stored vector finds its own row
-	for _, cell := range twins {
-		ask = include(order, ask, cell)
 	}
 	if some != "" {
 		reason = fmt.Sprintf("%d of %d cells: %s", ask, len(order), some)
+	} else if p.coverage == nil && recall < 1 {
+		reason = fmt.Sprintf("%d nearest cells: not calibrated yet", ask)
 	}
 	r.Cells, r.Rest, r.Reason = slices.Concat(order[:ask:ask], p.retired), order[ask:], reason
 	return p.finish(r), nil
 }
 
-// include moves a cell among the first n of order, unless it is there, and returns their new number.
-func include(order []uint32, n int, cell uint32) int {
-	at := slices.Index(order, cell)
-	if at < n {
-		return n
+// includeNearest moves a query's nearest cell and its twins among the first n of order, and returns their new number. A
+// stored vector thus finds its own row.
+func (p *Partitioner) includeNearest(order []uint32, n int, nearest uint32) (int, error) {
+	if n == len(order) {
+		return n, nil
 	}
-	copy(order[n+1:], order[n:at])
-	order[n] = cell
-	return n + 1
+	twins, err := p.twins.of(nearest)
+	if err != nil {
+		return 0, err
+	}
+	for _, cell := range append([]uint32{nearest}, twins...) {
+		if at := slices.Index(order, cell); at >= n {
+			copy(order[n+1:], order[n:at])
+			order[n] = cell
+			n++
+		}
+	}
+	return n, nil
 }
 
 // gather fills order with the IDs of the predicted cells, first those that cellLayout.choose selects, and returns their

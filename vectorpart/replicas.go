@@ -264,16 +264,19 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	if err != nil {
 		return Route{}, err
 	}
-	seen, err := b.coverage.observe(q, near)
-	if err != nil {
-		return Route{}, err
-	}
 	twins, err := p.twins.of(near[0].Cell)
 	if err != nil {
 		return Route{}, err
 	}
+	if len(twins) > 0 { // a twin's shard must not be asked beside replicas of its rows
+		return p.Route(q, k, recall)
+	}
+	seen, err := b.coverage.observe(q, near)
+	if err != nil {
+		return Route{}, err
+	}
 	threshold, ok := b.coverage.threshold(b.coverage.layoutCurves, k, p.rows, p.layout.aim(recall), p.stratum(b.coverage, seen))
-	if !ok || len(twins) > 0 { // a twin's shard must not be asked beside replicas of its rows
+	if !ok || p.isForeign(b.coverage, seen) {
 		return p.Route(q, k, recall)
 	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
