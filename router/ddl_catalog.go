@@ -35,7 +35,7 @@ type catalogs struct {
 	placers   sync.Map // *catalog.Relation → *placement.Placer
 	inserts   sync.Map // *catalog.Relation → *oneRowSQL
 
-	partitioners sync.Map // partitionerKey → *vectorpart.Partitioner
+	partitioners sync.Map // *catalog.Relation → ownedPartitioner
 }
 
 // catalogView is a catalog with the cached pg_catalog views of its databases.
@@ -211,6 +211,7 @@ func (r *Router) adopt(cat *catalog.Catalog) {
 	r.stats.reloads.Add(1)
 	r.catalogs.placers.Clear()
 	r.catalogs.inserts.Clear()
+	r.catalogs.partitioners.Clear()
 	r.catalogs.current.Store(&catalogView{cat: cat})
 	r.observe(hlc.Timestamp(cat.Version())) // plans made with it must not read at an earlier timestamp
 }

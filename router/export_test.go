@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vectorpart"
 )
 
 // Victimize ends every statement that may wait for locks, as a deadlock's victim, and tells how many.
@@ -251,3 +252,16 @@ func (p *Placements) Drive(ctx context.Context, shadow types.OID) error {
 
 // FollowProtocol is SetProtocol for a version that changes later.
 func (r *Router) FollowProtocol(current func() protocol.Version) { r.o.Protocol = current }
+
+// Partitioner returns what routes the searches of a table now.
+func (r *Router) Partitioner(rel *catalog.Relation) (*vectorpart.Partitioner, error) {
+	m, err := r.clusterMap()
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.placer(m, rel)
+	if err != nil {
+		return nil, err
+	}
+	return r.partitioner(m, rel, p)
+}

@@ -308,24 +308,23 @@ func (s *statement) addAnyOwner(p *placement.Placer, rel *catalog.Relation, foun
 	return nil
 }
 
-// partitionerKey is the cache key of a partitioner, which changes with the table's cells and with their
-// owners.
-type partitionerKey struct {
-	rel       *catalog.Relation
+// ownedPartitioner is a table's partitioner for one version of the owners in the cluster map.
+type ownedPartitioner struct {
+	part      *vectorpart.Partitioner
 	ownership uint64
 }
 
 // partitioner returns the cached search router of a table: its trained cells with their owners in m.
 func (r *Router) partitioner(m *cluster.Map, rel *catalog.Relation, p *placement.Placer) (*vectorpart.Partitioner, error) {
-	key := partitionerKey{rel, m.Ownership}
-	if part, ok := r.catalogs.partitioners.Load(key); ok {
-		return part.(*vectorpart.Partitioner), nil
+	if entry, ok := r.catalogs.partitioners.Load(rel); ok {
+		if cached := entry.(ownedPartitioner); cached.ownership == m.Ownership {
+			return cached.part, nil
+		}
 	}
 	part, err := p.Partitioner(m.CellSets[rel.Space()])
 	if err != nil {
 		return nil, types.Errorf(shardproto.StaleMap, "cells of table %q: %w", rel.Name, err)
 	}
-	r.catalogs.partitioners.Clear() // older maps are not asked for again
-	r.catalogs.partitioners.Store(key, part)
+	r.catalogs.partitioners.Store(rel, ownedPartitioner{part, m.Ownership})
 	return part, nil
 }
