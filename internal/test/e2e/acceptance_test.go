@@ -37,7 +37,6 @@ func (j journey) String() string {
 // a COPY of the word vectors into a table that has its index.
 func TestAcceptance(t *testing.T) {
 	if !*wholeAcceptance {
-		inThird(t, 1)
 		t.Parallel()
 		journey{"words", []string{"hash", "vector"}[sample.Number(t)%2], true, true}.run(t)
 		return

@@ -144,7 +144,6 @@ TRUNCATE pending; INSERT INTO pending VALUES (1, 'after TRUNCATE');
 // TestRestoreEveryKindOfObject restores all types, placements and kinds of objects, once from the
 // archive and once from a snapshot, into a cluster and into a standalone server.
 func TestRestoreEveryKindOfObject(t *testing.T) {
-	inThird(t, 1)
 	c, repository := start(t, "HELIOS_SHARDS=2"), t.TempDir()
 	a := startArchiver(t, c.url, repository)
 	psql(t, c.url, "", "-v", "ON_ERROR_STOP=1", "-f", "testdata/fixtures/load.sql")
@@ -229,7 +228,7 @@ func churn(ctx context.Context, conn *pgx.Conn) error {
 // TestBackupUnderFaults archives through kills, a reshard, training and a placement change. Each
 // restored point must equal the dump that was taken at it (S95).
 func TestBackupUnderFaults(t *testing.T) {
-	c, repository := start(t, "HELIOS_SHARDS=2", "HELIOS_PROFILE=fast"), t.TempDir()
+	c, repository := start(t, "HELIOS_SHARDS=2", "HELIOS_PROFILE="+fastProfile(t)), t.TempDir()
 	conn := connect(t, c.url)
 	b := newBank(t, conn, 60)
 	psql(t, c.url, `CREATE EXTENSION vector;

@@ -10,7 +10,6 @@ import (
 // TestStandbyBehindStandby: a standby that is told to follow another one gets everything from
 // there, and goes on when that one is restarted.
 func TestStandbyBehindStandby(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	h := startPairs(t)
 	h.exec(15432, "CREATE TABLE t (id int PRIMARY KEY)")

@@ -53,7 +53,6 @@ func awaitTrue(t *testing.T, url, query string) {
 // TestConvertStandalone makes the released standalone fixture a primary, then gives it a standby,
 // a router and a second shard. On that cluster a placement change survives a kill of the router.
 func TestConvertStandalone(t *testing.T) {
-	inThird(t, 2)
 	dir, scripts, port := t.TempDir(), t.TempDir(), freePorts(t, 20)
 	data, fixture := filepath.Join(dir, "a"), filepath.Join(fixtures, "b9ead5c")
 	if err := os.Mkdir(data, 0o700); err != nil {

@@ -38,7 +38,6 @@ type elastic struct {
 // default form has one fault in each job.
 // HELIOS_LONG=1 selects four, more rows and busier clients.
 func TestElasticCluster(t *testing.T) {
-	inThird(t, 0)
 	rows, faults, pause := 500, 1, 100*time.Millisecond
 	if os.Getenv("HELIOS_LONG") != "" {
 		rows, faults, pause = 20_000, 4, 20*time.Millisecond
@@ -64,7 +63,7 @@ func TestElasticCluster(t *testing.T) {
 }
 
 func startElastic(t *testing.T, seed uint64, faults int) *elastic {
-	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 70), env: []string{"HELIOS_PROFILE=fast"}}
+	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 70), env: []string{"HELIOS_PROFILE=" + fastProfile(t)}}
 	e := &elastic{cluster: c, t: t, random: rand.New(rand.NewPCG(seed, 0)), faults: faults, net: newSegment(t), store: "observer"}
 	e.struck = e.random.IntN(3)
 	guard(t, c.dir)

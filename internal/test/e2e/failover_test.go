@@ -46,7 +46,6 @@ func (p *probe) write(ctx context.Context, conn *pgx.Conn) error {
 // says that it is alone.
 // Proves S2, F1.
 func TestPrimaryKilled(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	c := start(t)
 	conn := connect(t, c.url)

@@ -26,7 +26,6 @@ const (
 // TestFeatures goes through what internal/test/features.md promises of the tutorial's cluster, on one
 // that is up; TestTutorial has the rest.
 func TestFeatures(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	h := startPairs(t)
 	h.exec(primary, "CREATE TABLE t (id serial PRIMARY KEY, v text)")

@@ -143,7 +143,6 @@ func TestTutorial(t *testing.T) {
 // TestTutorialTakeover: where standbys take over by themselves, the tutorial shows that. All parts but
 // the last, which takes minutes, are followed without Docker here, too. Proves S77, S83.
 func TestTutorialTakeover(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	h := startPairs(t, "HA_FAILOVER=auto")
 	h.waitsForEnter()
@@ -201,7 +200,6 @@ func (h *pairs) waitsForEnter() {
 // semi-sync one takes its place, and not for an async one, whose lag grows meanwhile; the proxy soon
 // reads elsewhere. The monitor does not wait for a paused node. Proves S16, S67, S84, S88.
 func TestSyncStandbyPaused(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	h := startPairs(t)
 	began := time.Now()

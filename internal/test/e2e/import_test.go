@@ -45,7 +45,6 @@ func writePassages(t testing.TB, rows, dims int) (path string, passages []import
 
 // TestImport imports through the demo's router, as an ordinary role.
 func TestImport(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	address, err := url.Parse(startManualDemo(t))
 	if err != nil {

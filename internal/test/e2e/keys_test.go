@@ -45,7 +45,6 @@ func member(made *ids) func(ctx context.Context, conn *pgx.Conn) error {
 // the router, the primary and the standby. The pair's own addresses refuse that from some moment
 // on; no key is ever taken twice, or refused when it is free.
 func TestKeysOverGrowth(t *testing.T) {
-	inThird(t, 1)
 	const filled = 20_000
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=1")

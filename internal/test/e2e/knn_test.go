@@ -180,7 +180,6 @@ func (w *tail) String() string { return string(w.b) }
 // TestNearest loads vectors, places them by neighbourhood and measures the recall of the
 // ten nearest: at default settings, and with all cells asked.
 func TestNearest(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	set := dataset(t)
 	c := start(t)

@@ -15,7 +15,6 @@ import (
 // TestDetours cuts real links. An observer carries a router's statements, a router carries the log, and a standby
 // carries its primary's lease, so that the primary can still hand its role over.
 func TestDetours(t *testing.T) {
-	inThird(t, 2)
 	s := startSite(t)
 	const write = "WITH w AS (UPDATE pulse SET n = n + 1 RETURNING 1) SELECT count(*) FROM w"
 	router := "router-" + s.net.hosts["r2"] + ":5432"

@@ -80,7 +80,6 @@ func migrateSteps(t *testing.T, from, to string) func(line string, wantCode int,
 
 // TestMigrationWithSchemaChanges follows the hints of each refusal, on the way in and on the way back.
 func TestMigrationWithSchemaChanges(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	from, c := postgres.Start(t, "log_statement=all", "log_min_duration_statement=0", "log_transaction_sample_rate=1"), start(t, "HELIOS_SHARDS=1")
 	pg, conn, step := connect(t, from), connect(t, c.url), migrateSteps(t, from, c.url)
@@ -134,7 +133,6 @@ func TestMigrationWithSchemaChanges(t *testing.T) {
 
 // TestMigration moves a database in under load and back, and then kills a pipeline from it (S36).
 func TestMigration(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	from, c := postgres.Start(t), start(t, "HELIOS_SHARDS=2")
 	pg, conn := loadSource(t, from), connect(t, c.url)

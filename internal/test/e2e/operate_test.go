@@ -69,8 +69,7 @@ func (h *pairs) operate(asJSON bool, port int, args ...string) (primary string) 
 // TestOperate changes the primary as an operator does, on processes of their own: a planned
 // switchover, and a failover after the primary was killed; each told to people and to scripts.
 func TestOperate(t *testing.T) {
-	inThird(t, 1)
-	h := startPairs(t, "HA_PROFILE=fast")
+	h := startPairs(t, "HA_PROFILE="+fastProfile(t))
 	h.exec(primary, "CREATE TABLE t (id int PRIMARY KEY)")
 	ports := map[string]int{"primary": primary, "standby-sync": syncStandby, "standby-semisync": semiSyncStandby}
 	at := "primary"
@@ -113,7 +112,6 @@ func TestOperate(t *testing.T) {
 // TestReadsWhilePrimaryRestarts reads through the proxy all the while the primary is killed and
 // started again, in a session of its own each time and in one that lasts: no read fails. Proves S82.
 func TestReadsWhilePrimaryRestarts(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	h := startPairs(t)
 	h.exec(primary, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")

@@ -13,12 +13,11 @@ import (
 // TestPublisherUnderFaults has stock PostgreSQL follow cross-shard transfers while a primary, the
 // router and its own worker are killed, a table is trained and the cluster grows.
 func TestPublisherUnderFaults(t *testing.T) {
-	inThird(t, 0)
 	before, after := 2, 3
 	if sample.Long() {
 		before, after = 3, 5
 	}
-	url, c := postgres.Start(t), start(t, "HELIOS_SHARDS="+itoa(before), "HELIOS_PROFILE=fast")
+	url, c := postgres.Start(t), start(t, "HELIOS_SHARDS="+itoa(before), "HELIOS_PROFILE="+fastProfile(t))
 	pg, b := connect(t, url), newBank(t, connect(t, c.url), 60)
 	newBank(t, pg, 0)
 	mustExec(t, pg, "CREATE TABLE items (id int PRIMARY KEY, e text)")

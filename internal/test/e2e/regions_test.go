@@ -59,7 +59,6 @@ func (p *regionPair) converge() {
 
 // TestRegionsAfterCrashes (S44) reconciles two trunks: of this build, and of each fixture that has regions.
 func TestRegionsAfterCrashes(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	p := &regionPair{t: t, dir: t.TempDir(), port: freePorts(t, 4)}
 	p.diverge()

@@ -50,7 +50,7 @@ func (c converted) load() {
 
 func (c converted) primary(name string, n int, flags ...string) (kill func()) {
 	return spawn(c.t, append([]string{
-		"server", "--ha-mode", "primary", "--ha-profile", "fast", "--data", filepath.Join(c.dir, name), "--node-id", name,
+		"server", "--ha-mode", "primary", "--data", filepath.Join(c.dir, name), "--node-id", name,
 		"--listen", c.addr(n), "--ha-bind", c.addr(n + 1), "--observers", c.addr(convertedObserver),
 	}, flags...)...)
 }
@@ -110,7 +110,6 @@ func TestConvertedFixtures(t *testing.T) {
 // TestRehash checks that a conversion leaves large tables in one slot, and that the job which adds a
 // shard spreads them online. A database with a branch waits for a later job, and is right meanwhile.
 func TestRehash(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	c := converted{t, t.TempDir(), freePorts(t, 20)}
 	c.load()

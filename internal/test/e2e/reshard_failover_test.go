@@ -16,7 +16,6 @@ import (
 // one that gets them, under writes. The reshard comes to its end, and no answered write is lost.
 // Proves F18.
 func TestReshardOverFailover(t *testing.T) {
-	inThird(t, 1)
 	const fixedRows = 60_000
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=2")

@@ -31,7 +31,6 @@ func checksum(t testing.TB, conn *pgx.Conn, query string) string {
 // TestReshard grows a cluster from three shards to four while clients write and read: no
 // statement fails, no row changes or is lost, and slots and cells end balanced.
 func TestReshard(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	const fixedRows, places, dims = 20_000, 6_000, 16
 	c := start(t)

@@ -67,7 +67,6 @@ const (
 
 // TestRunbooks restarts a shard under load, and then loses commits and at last the whole of another.
 func TestRunbooks(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=2")
 	run := func(text string) { psql(t, c.url, text, "-v", "ON_ERROR_STOP=1") }
@@ -122,7 +121,6 @@ func TestRunbooks(t *testing.T) {
 // TestRunbookRestoreShard loses a shard with every kind of object. Since the end of the archive, units
 // have moved to it and tables have changed.
 func TestRunbookRestoreShard(t *testing.T) {
-	inThird(t, 1)
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=2")
 	run := func(text string) { psql(t, c.url, text, "-v", "ON_ERROR_STOP=1") }

@@ -26,7 +26,6 @@ func vectorOf(id int64) []float32 {
 // TestOwnNeighbour holds that every vector that was acknowledged is its own nearest neighbour, by the
 // index: after one shard's failover and another's crash, both amid inserts, and after a move.
 func TestOwnNeighbour(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	c := start(t)
 	conn := connect(t, c.url)

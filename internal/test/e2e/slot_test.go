@@ -13,7 +13,6 @@ import (
 // slots says when it is lost, and the standby comes back by a base copy of its own accord.
 // Proves S43, F12.
 func TestStandbyAwayTooLong(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	h := startPairs(t, "HELIOS_MAX_SLOT_WAL_KEEP_SIZE=64MB")
 	h.exec(15432, "CREATE TABLE t (id int PRIMARY KEY, note text)")

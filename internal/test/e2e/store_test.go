@@ -55,7 +55,6 @@ func (c *cluster) awaitLog(process, text string, n int) {
 // TestControlStoreLost loses the only observer's disk three times: to an older copy while the cluster
 // runs, to nothing in the middle of a reshard, and to nothing while all processes are down.
 func TestControlStoreLost(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=2")
 	psql(t, c.url, `CREATE TABLE t (id serial PRIMARY KEY, u int UNIQUE, pad text);

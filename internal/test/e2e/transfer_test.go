@@ -12,7 +12,6 @@ import (
 
 // TestTransfers moves money over shards and wants the same sum in every snapshot.
 func TestTransfers(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	c := start(t)
 	conn := connect(t, c.url)
@@ -45,7 +44,6 @@ const undecidedLimit = 10 * time.Second
 // TestCoordinatorKilled kills the router in the middle of commits over shards, until a kill
 // left prepared transactions behind; each time all of them must be decided soon.
 func TestCoordinatorKilled(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	c := start(t)
 	b := newBank(t, connect(t, c.url), 60)
@@ -87,7 +85,6 @@ func TestCoordinatorKilled(t *testing.T) {
 // TestRouterAndPrimaryKilled kills the router together with a primary. The other shards must then decide
 // each transaction with a successor that has only the log: none that was acknowledged is lost, and none is half done.
 func TestRouterAndPrimaryKilled(t *testing.T) {
-	inThird(t, 0)
 	t.Parallel()
 	c := start(t)
 	b := newBank(t, connect(t, c.url), 60)

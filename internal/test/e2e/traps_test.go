@@ -60,7 +60,6 @@ func TestTrapsMeetEverything(t *testing.T) {
 // TestTraps (see testdata/traps.sql) requires that no code of an ordinary role runs as the superuser in anything
 // that Helios does with that role's objects.
 func TestTraps(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()

@@ -97,7 +97,7 @@ func (c *trio) arguments(name string) []string {
 	}
 	return append([]string{
 		"server", "--ha-mode", role, "--shard", "1", "--listen", addr + ":5432", "--ha-bind", addr + ":5433",
-		"--ha-sync-mode", c.mode, "--ha-profile", "fast", "--failover", "auto", "--max-slot-wal-keep-size", "64MB",
+		"--ha-sync-mode", c.mode, "--ha-profile", fastProfile(c.t), "--failover", "auto", "--max-slot-wal-keep-size", "64MB",
 	}, member...)
 }
 

@@ -59,7 +59,6 @@ SELECT count(*) FROM helios.repair();
 
 // TestZoneKeepsItsValues searches the files of the other zone's shard, of the observer and of the router.
 func TestZoneKeepsItsValues(t *testing.T) {
-	inThird(t, 2)
 	t.Parallel()
 	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60), env: []string{"HELIOS_SHARDS=2"}}
 	file := fmt.Sprintf("cluster: helios\nlisten: 127.0.0.1:%d\nobservers: [127.0.0.1:%d]\nstrict_zones: true\nshards:\n", c.port+9, c.port)
