@@ -5,7 +5,6 @@ package clients
 import (
 	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -29,18 +28,18 @@ const (
 // client is a program that is run as PROGRAM URL core or PROGRAM URL vector.
 type client struct {
 	name    string
-	needs   string                    // the Debian package
+	needs   string                    // what to install
 	program func(*testing.T) []string // nil if it is not installed
 	vectors bool                      // its day is about vectors alone
 }
 
 var clients = []client{
 	{name: "psql", needs: "postgresql-client", program: psql},
-	{name: "psycopg2", needs: "python3-psycopg2", program: python("psycopg2")},
-	{name: "psycopg3", needs: "python3-psycopg", program: python("psycopg")},
-	{name: "asyncpg", needs: "python3-asyncpg", program: python("asyncpg")},
-	{name: "sqlalchemy", needs: "python3-sqlalchemy and python3-psycopg2", program: python("sqlalchemy", "psycopg2")},
-	{name: "jdbc", needs: "default-jdk-headless and libpostgresql-jdbc-java", program: java},
+	{name: "psycopg2", needs: pythonDrivers, program: python},
+	{name: "psycopg3", needs: pythonDrivers, program: python},
+	{name: "asyncpg", needs: pythonDrivers, program: python},
+	{name: "sqlalchemy", needs: pythonDrivers, program: python},
+	{name: "jdbc", needs: javaDriver, program: java},
 	{name: "pgx", needs: "Go", program: golang},
 	{name: "libpq", needs: "Go", program: golang},
 	{name: "gorm", needs: "Go", program: golang},
@@ -107,23 +106,23 @@ func (c client) run(t *testing.T, url string, program []string, what string) str
 	return out.String()
 }
 
-// pgvectorPython runs the tests that come with pgvector's package for Python. Debian does not have
-// it: what it does on the wire is in the day of psycopg3.
+// pgvectorPython runs the tests that come with the source of pgvector's package for Python. What the
+// package does on the wire is also in the day of psycopg3.
 func pgvectorPython(t *testing.T, servers []*server) {
 	folder := os.Getenv("HELIOS_PGVECTOR_PYTHON")
 	if folder == "" {
 		t.Skip("HELIOS_PGVECTOR_PYTHON names no folder")
 	}
-	program, err := filepath.Abs("pgvector_python.py")
-	if err != nil {
-		t.Fatal(err)
+	if !hasDrivers("python") {
+		missing(t, pythonDrivers)
 	}
 	for _, s := range servers {
 		if s.postgres {
 			continue
 		}
 		exec1(t, s.connect(t), "CREATE DATABASE pgvector_python_test")
-		cmd := exec.CommandContext(t.Context(), interpreter, program)
+		cmd := exec.CommandContext(t.Context(), interpreter, "-m", "pytest", "-q", "-p", "no:cacheprovider",
+			"tests/test_psycopg.py", "tests/test_psycopg2.py", "tests/test_asyncpg.py")
 		cmd.Dir = folder
 		cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1",
 			"PGHOST="+s.url.Hostname(), "PGPORT="+s.url.Port(), "PGUSER="+s.url.User.Username(), "PGPASSWORD="+password)
@@ -167,9 +166,9 @@ func tail(s string) string { return s[max(0, len(s)-2000):] }
 func missing(t *testing.T, what string) {
 	t.Helper()
 	if os.Getenv("HELIOS_CLIENTS") == "all" {
-		t.Fatal("not installed: ", what)
+		t.Fatal("not installed:", what)
 	}
-	t.Skip("not installed: ", what)
+	t.Skip("not installed:", what)
 }
 
 func psql(*testing.T) []string {
@@ -179,32 +178,43 @@ func psql(*testing.T) []string {
 	return []string{"/bin/sh", "psql_day.sh"}
 }
 
-// interpreter is Debian's, which has Debian's modules.
-const interpreter = "/usr/bin/python3"
+// What ./install provides, in the words of a test that misses it.
+const (
+	pythonDrivers = "the Python drivers; run internal/test/clients/install, which needs Python"
+	nodeDriver    = "the Node.js driver; run internal/test/clients/install, which needs Node.js and npm"
+	javaDriver    = "the JDBC driver; run internal/test/clients/install, which needs a JDK and Maven"
+)
 
-// python gives the interpreter and the program.
-func python(modules ...string) func(*testing.T) []string {
-	return func(t *testing.T) []string {
-		if exec.Command(interpreter, "-c", "import "+strings.Join(modules, ", ")).Run() != nil {
-			return nil
-		}
-		name := filepath.Base(t.Name())
-		return []string{interpreter, name + "_day.py"}
-	}
+var (
+	// drivers has a folder for each language. The path is absolute, because some programs run elsewhere.
+	drivers, _    = filepath.Abs("../../../bin/clients")
+	interpreter   = filepath.Join(drivers, "python/bin/python")
+	nodeModules   = filepath.Join(drivers, "node/node_modules")
+	jdbcClassPath = filepath.Join(drivers, "java/*")
+)
+
+// hasDrivers reports whether ./install has completed the folder of a language.
+func hasDrivers(language string) bool {
+	_, err := os.Stat(filepath.Join(drivers, language, "installed"))
+	return err == nil
 }
 
-const jdbcDriver = "/usr/share/java/postgresql.jar"
+// python gives the interpreter and the program.
+func python(t *testing.T) []string {
+	if !hasDrivers("python") {
+		return nil
+	}
+	return []string{interpreter, filepath.Base(t.Name()) + "_day.py"}
+}
 
 // java compiles the program for JDBC.
 func java(t *testing.T) []string {
-	_, errJar := os.Stat(jdbcDriver)
-	_, errJava := exec.LookPath("javac")
-	if errors.Join(errJar, errJava) != nil {
+	if !hasDrivers("java") {
 		return nil
 	}
 	dir := t.TempDir()
-	command(t, ".", "javac", "-d", dir, "-cp", jdbcDriver, "JdbcDay.java")
-	return []string{"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir + ":" + jdbcDriver, "JdbcDay"}
+	command(t, ".", "javac", "-d", dir, "-cp", jdbcClassPath, "JdbcDay.java")
+	return []string{"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir + ":" + jdbcClassPath, "JdbcDay"}
 }
 
 // golang builds the Go clients; the empty last argument stands for the client's name.

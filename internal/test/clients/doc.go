@@ -7,13 +7,19 @@
 // The Python clients are NAME_day.py, psql is psql_day.sh, JDBC is JdbcDay.java,
 // the Go clients are a module of their own in golang.
 //
-// The tests carry the build tag e2e: "make e2e" runs them. HELIOS names
-// the binary to test (else one is built). A client whose package is not installed is
+// The script install puts the drivers that requirements.txt, package.json and pom.xml pin into
+// bin/clients. It needs Python 3.15, Node.js 26, Java 25 and Maven 3.10. psql, pgbench and
+// sysbench are the system's.
+//
+// The tests carry the build tag e2e: "make clients" runs the script and them. HELIOS names
+// the binary to test (else one is built). A client that is not installed is
 // skipped, or fails when HELIOS_CLIENTS=all. With HELIOS_POSTGRES, the connection string of a
 // PostgreSQL 15, the same programs run there, too, and -rewrite records anew:
 //
 //	HELIOS_POSTGRES='host=… user=postgres' go test -tags e2e ./internal/test/clients -rewrite
 //
 // HELIOS_PGVECTOR_PYTHON names a folder with the source of pgvector-python, whose own tests then
-// run too. They need python3-pytest, python3-pytest-asyncio and python3-psycopg-pool.
+// run too. They need more packages:
+//
+//	bin/clients/python/bin/pip install pytest pytest-asyncio psycopg-pool numpy scipy
 package clients

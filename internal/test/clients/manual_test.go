@@ -3,10 +3,8 @@
 package clients
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -27,18 +25,19 @@ func manualExamples(t *testing.T, router *server) {
 	exec1(t, router.connect(t), blocks["sql"])
 	t.Setenv("DATABASE_URL", router.url.String())
 	t.Setenv("JDBC_URL", fmt.Sprintf("jdbc:postgresql://%s%s?user=helios&password=%s", router.url.Host, router.url.Path, password))
-	t.Setenv("NODE_PATH", cmp.Or(os.Getenv("NODE_PATH"), "/usr/share/nodejs"))
+	t.Setenv("NODE_PATH", nodeModules)
 	for _, c := range []struct {
 		language, file, needs string
-		installed, run        []string
+		installed             bool
+		run                   []string
 	}{
-		{"python", "nearest.py", "python3-psycopg", []string{interpreter, "-c", "import psycopg"}, []string{interpreter}},
-		{"go", "nearest.go", "Go", []string{"go", "version"}, []string{"go", "run"}},
-		{"js", "nearest.js", "node-pg", []string{"node", "-e", "require('pg')"}, []string{"node"}},
-		{"java", "Nearest.java", "default-jdk-headless and libpostgresql-jdbc-java", []string{"javap", "-cp", jdbcDriver, "org.postgresql.Driver"}, []string{"java", "-cp", jdbcDriver}},
+		{"python", "nearest.py", pythonDrivers, hasDrivers("python"), []string{interpreter}},
+		{"go", "nearest.go", "Go", true, []string{"go", "run"}},
+		{"js", "nearest.js", nodeDriver, hasDrivers("node"), []string{"node"}},
+		{"java", "Nearest.java", javaDriver, hasDrivers("java"), []string{"java", "-cp", jdbcClassPath}},
 	} {
 		t.Run(c.language, func(t *testing.T) {
-			if exec.Command(c.installed[0], c.installed[1:]...).Run() != nil {
+			if !c.installed {
 				missing(t, c.needs)
 			}
 			path := filepath.Join(t.TempDir(), c.file)

@@ -242,8 +242,8 @@ def copies(conn):
         with cur.copy("COPY purchase (customer, line) FROM STDIN") as copy:
             copy.write("3\t13\n")
             raise KeyError("enough")
-    except errors.QueryCanceled as error:
-        tell(error)
+    except KeyError:  # the driver drops the server's error only if its code is 57014
+        say("refused", conn.pgconn.error_message.decode().splitlines()[0])
     say("status", conn.info.transaction_status.name)
     conn.rollback()
 

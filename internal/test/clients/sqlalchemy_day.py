@@ -79,7 +79,7 @@ def refused(session, statement, params=None):
             session.execute(statement, params or {})
         say("no error", str(statement))
     except sa.exc.DBAPIError as error:
-        say("error", type(error).__name__, error.orig.pgcode, error.orig.diag.constraint_name)
+        say("error", type(error).__name__, error.orig.diag.sqlstate, error.orig.diag.constraint_name)
 
 
 def schema(engine):
@@ -169,7 +169,7 @@ def reflection(engine):
             say("  column", c["name"], repr(c["type"]), c["nullable"], plain(c["default"]), c.get("autoincrement"), c.get("identity"), c["comment"])
         say("  pk", i.get_pk_constraint(table))
         say("  fks", sorted(i.get_foreign_keys(table), key=str))
-        say("  indexes", plain(sorted(map(sorted_items, i.get_indexes(table)))))
+        say("  indexes", plain(sorted(map(sorted_items, i.get_indexes(table)), key=str)))
         say("  unique", i.get_unique_constraints(table))
         say("  checks", [(c["name"], plain(c["sqltext"])) for c in i.get_check_constraints(table)])
     for c in i.get_columns("totals"):
