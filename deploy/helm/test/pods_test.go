@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,9 @@ type cluster struct {
 // TestPods takes one release through its life while clients write. After each step, every write that
 // was acknowledged must be there.
 func TestPods(t *testing.T) {
+	if err := exec.Command("docker", "info").Run(); err != nil { // a client may be installed without an engine
+		t.Skip("no Docker engine answers: docker info:", err)
+	}
 	binary := os.Getenv("HELIOS_STATIC")
 	if binary == "" {
 		t.Skip("HELIOS_STATIC is not set: run make test-helm")

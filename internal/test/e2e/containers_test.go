@@ -67,8 +67,11 @@ func (c containers) state(what, query string, good func(string) bool) {
 // network (F6), while clients write through the proxy. It needs the image of `make static`, and
 // HELIOS_CONTAINERS=1.
 func TestContainers(t *testing.T) {
+	if err := exec.Command("docker", "info").Run(); err != nil { // a client may be installed without an engine
+		t.Skip("no Docker engine answers: docker info:", err)
+	}
 	if os.Getenv("HELIOS_CONTAINERS") == "" {
-		t.Skip("set HELIOS_CONTAINERS=1, where Docker runs")
+		t.Skip("HELIOS_CONTAINERS is not set: run make test-containers")
 	}
 	c := containers{t}
 	t.Cleanup(func() { c.compose("down", "-v") })

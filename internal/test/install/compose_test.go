@@ -5,6 +5,7 @@ package install
 import (
 	"crypto/rand"
 	"fmt"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +14,9 @@ import (
 // TestCompose starts the tarball's sharded Compose cluster, loads rows, adds the fourth pair and
 // reshards onto it.
 func TestCompose(t *testing.T) {
+	if err := exec.Command("docker", "info").Run(); err != nil { // a client may be installed without an engine
+		t.Skip("no Docker engine answers: docker info:", err)
+	}
 	sh := unpack(t)
 	project := "helios-test-" + strings.ToLower(rand.Text()[:8])
 	ports := freeBlock(t)
