@@ -284,6 +284,7 @@ var layers = map[string]layer{
 	"internal/test/e2e":       {10, below},
 	"internal/test/install":   {10, nil},
 	"internal/test/difftest":  {10, below},
+	"internal/test/cgroup":    {0, nil},
 	"internal/test/ports":     {0, nil},
 	"internal/test/postgres":  {1, []string{"internal/test/ports"}},
 	"internal/test/histories": {0, nil},

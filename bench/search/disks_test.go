@@ -6,21 +6,19 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"golang.org/x/sys/unix"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
-var iops = flag.Int("iops", 200, "reads a second that each shard's disk allows in Disks")
+var iops = flag.Uint64("iops", 200, "reads a second that each shard's disk allows in Disks")
 
 const (
 	diskTenantRows = 500
@@ -31,7 +29,7 @@ const (
 // BenchmarkDisks counts searches a second while each shard has -rows rows, -memory, and a disk of -iops reads a second.
 // The table is spread by the hash of its tenants, which are equally large, or by vector. Its files are kept out of the page
 // cache, as if they were far larger than it. The disks leave the processors idle, so the rates are those of separate
-// machines. It needs a Docker engine, and TMPDIR on a disk.
+// machines. It needs root, and TMPDIR on a disk.
 //
 //	go test ./bench/search -v -run - -bench Disks -benchtime 3x -timeout 0 -rows 40000 -memory 256MB -warmup 200 -clients 16
 func BenchmarkDisks(b *testing.B) {
@@ -67,10 +65,10 @@ const diskSearch = "SELECT id, body FROM %s %s ORDER BY v <=> $1 LIMIT %d"
 
 // diskWorks starts and loads a cluster of primaries. It returns its searches of all rows and, by hash, those of a tenant.
 func diskWorks(b *testing.B, shards int, placement string) (works []diskWork) {
-	slow := fmt.Sprintf("BENCH_LIMITS=--device-read-iops=%s:%d", deviceOf(b, os.TempDir()), *iops)
-	cluster := startContainers(b, dirOfPrimaries(b, b.TempDir(), shards), shards, slow)
+	dir := b.TempDir()
+	cluster := startConfined(b, dirOfPrimaries(b, dir, shards), shards, shards, cgroup.Limits{DiskOf: dir, ReadsPerSecond: *iops})
 	cluster.clients = *clients * shards
-	t := &table{side: placement, server: cluster.server, data: newDataset(b), loaded: true}
+	t := &table{side: placement, server: cluster, data: newDataset(b), loaded: true}
 	if t.data.rows *= shards; placement == "vector" {
 		t.load(b)
 	} else {
@@ -180,45 +178,6 @@ func (w *workload) runFor(b *testing.B, d time.Duration) int {
 	sum := 0
 	for _, count := range counts {
 		sum += count
-	}
-	return sum
-}
-
-// deviceOf returns the disk that holds a directory.
-func deviceOf(b *testing.B, dir string) string {
-	var stat unix.Stat_t
-	check(b, unix.Stat(dir, &stat))
-	path, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
-	if err != nil {
-		b.Skipf("%s is not on a disk: set TMPDIR", dir)
-	}
-	if _, err := os.Stat(filepath.Join(path, "partition")); err == nil {
-		path = filepath.Dir(path)
-	}
-	return "/dev/" + filepath.Base(path)
-}
-
-var readCount = regexp.MustCompile(`(?: Read |rios=)(\d+)`)
-
-// diskReads returns the reads that the containers of all shard nodes have sent to disks, by their cgroups of version 1 or 2.
-func (s *server) diskReads(b *testing.B) (sum int) {
-	for name, pid := range s.processes() {
-		if !strings.HasPrefix(name, "s") {
-			continue
-		}
-		groups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-		check(b, err)
-		file := "/sys/fs/cgroup" + strings.TrimSpace(strings.TrimPrefix(string(groups), "0::")) + "/io.stat"
-		if _, rest, ok := strings.Cut(string(groups), ":blkio:"); ok {
-			group, _, _ := strings.Cut(rest, "\n")
-			file = "/sys/fs/cgroup/blkio" + group + "/blkio.throttle.io_serviced"
-		}
-		counts, err := os.ReadFile(file)
-		check(b, err)
-		for _, match := range readCount.FindAllSubmatch(counts, -1) {
-			n, _ := strconv.Atoi(string(match[1]))
-			sum += n
-		}
 	}
 	return sum
 }

@@ -3,12 +3,11 @@
 package search
 
 import (
-	"fmt"
 	"os/exec"
-	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/internal/resource/memlimit"
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
 const (
@@ -17,28 +16,25 @@ const (
 	restartGrace        = 30 * time.Second // from a start until searches must be about as fast as usual
 )
 
-// smallMachine returns Docker's options for a small cloud machine. Its memory, which includes the page cache, is 1.5 times
+// smallMachine returns the limits of a small cloud machine. Its memory, which includes the page cache, is 1.5 times
 // -memory for -rows rows, and in proportion for the table's.
-func (t *largeTable) smallMachine() (options []string, bytes int64) {
+func (t *largeTable) smallMachine() cgroup.Limits {
 	budget, err := memlimit.ParseSize(*memory)
 	check(t.B, err)
-	disk, bytes := deviceOf(t.B, t.server.dir), budget*3/2*int64(t.rows)/int64(*rows)
-	return []string{
-		fmt.Sprint("--memory=", bytes), fmt.Sprint("--memory-swap=", bytes),
-		"--device-read-iops=" + disk + ":3000", "--device-read-bps=" + disk + ":125mb",
-	}, bytes
+	return cgroup.Limits{
+		MemoryBytes: budget * 3 / 2 * int64(t.rows) / int64(*rows),
+		DiskOf:      t.server.dir, ReadsPerSecond: 3000, ReadBytesPerSecond: 125 << 20,
+	}
 }
 
 // onSmallMachine restarts each node on a small machine with an empty page cache. It reports the rates of searches there, and
 // the time of a tenant's search after that restart and after a switchover.
 func (t *largeTable) onSmallMachine() {
-	options, _ := t.smallMachine()
-	c := newContainers(t.B, 1, "BENCH_LIMITS="+strings.Join(options, " "), "HELIOS_MEMORY="+*memory)
-	c.server = t.server
+	t.server.groups, t.server.launcher = confineNodes(t.B, 1, t.smallMachine())
 	t.eachNode("stop", nil)
 	check(t.B, eachFile(t.server.dir, dropPages))
 	started := time.Now()
-	t.eachNode("start", c.env)
+	t.eachNode("start", []string{t.server.launcher, "HELIOS_MEMORY=" + *memory})
 	defer t.eachNode("stop", nil)
 	t.conn = t.server.connect(t.B)
 	execute(t.B, t.conn, "SELECT FROM large LIMIT 1")
@@ -49,7 +45,7 @@ func (t *largeTable) onSmallMachine() {
 		time.Sleep(100 * time.Millisecond)
 	}
 	restarted := t.search(true, largeChecked).median()
-	c.findNodes(t.B)
+	t.server.measureIdle()
 	t.awaitQuietDisks()
 	t.ReportMetric(time.Since(started).Seconds(), "small-warm-s")
 	t.reportRates()

@@ -3,18 +3,19 @@
 package search
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
 var postgresDir = flag.String("postgres", "", "directory with the programs of a PostgreSQL that has pgvector, for LargePeer")
@@ -28,9 +29,9 @@ func BenchmarkLargePeer(b *testing.B) {
 	if *postgresDir == "" {
 		b.Skip("-postgres is not set")
 	}
-	p := newContainedPostgres(b)
+	p := newOwnPostgres(b)
 	t := &largeTable{B: b, server: p.server, data: newDataset(b), rows: *peerRows}
-	t.conn = p.start(b, nil, 4<<30)
+	t.conn = p.start(b, cgroup.Limits{}, 4<<30)
 	execute(b, t.conn, "CREATE EXTENSION vector", fmt.Sprintf(largeDefinition, *dims), "ALTER TABLE large ALTER v SET STORAGE PLAIN")
 	t.copy(t.conn, 0, t.rows)
 	execute(b, t.conn, "SET maintenance_work_mem = '4GB'", "SET max_parallel_maintenance_workers = 0", largeIndexes, "VACUUM ANALYZE large")
@@ -46,61 +47,58 @@ func BenchmarkLargePeer(b *testing.B) {
 	}
 	p.stop(b)
 	check(b, eachFile(p.dir, dropPages))
-	options, bytes := t.smallMachine()
-	t.conn = p.start(b, options, bytes/4)
+	limits := t.smallMachine()
+	t.conn = p.start(b, limits, limits.MemoryBytes/4)
 	b.ReportMetric(t.recalls(t.search(true, largeChecked))[0], "tenant-recall")
 	t.reportRates()
 	b.ReportMetric(0, "ns/op")
 }
 
-// containedPostgres is a PostgreSQL that runs in a container of an empty image, with the host's programs.
-type containedPostgres struct {
+// ownPostgres is a PostgreSQL that the benchmark runs in a cgroup.
+type ownPostgres struct {
 	*server
-	image string
-	port  int
+	port       int
+	postmaster *exec.Cmd // nil while it is stopped
 }
 
 // postgresUser is the user ID "nobody", since PostgreSQL refuses to run as root.
 const postgresUser = 65534
 
-func newContainedPostgres(b *testing.B) *containedPostgres {
+func newOwnPostgres(b *testing.B) *ownPostgres {
+	if os.Getuid() != 0 {
+		b.Skip("needs root")
+	}
 	dir, err := os.MkdirTemp("", "helios-peer-")
 	check(b, err)
-	p := &containedPostgres{server: &server{dir: dir}, image: newContainers(b, 0).image, port: freePorts(b, 1)}
+	p := &ownPostgres{server: &server{dir: dir}, port: freePorts(b, 1)}
 	p.url = fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", p.port)
-	b.Cleanup(func() {
-		_ = exec.Command("docker", "rm", "--force", p.image).Run() // it may not have started
-		check(b, os.RemoveAll(dir))
-	})
+	b.Cleanup(func() { check(b, os.RemoveAll(dir)) })
 	check(b, os.Chown(dir, postgresUser, postgresUser))
-	p.run(b, nil, "initdb", "-D", dir, "-U", "postgres", "-A", "trust", "--no-locale")
+	if out, err := p.command("setpriv", "initdb", "-U", "postgres", "-A", "trust", "--no-locale").CombinedOutput(); err != nil {
+		b.Fatalf("initdb: %v\n%s", err, out)
+	}
 	return p
 }
 
-// run runs one of PostgreSQL's programs in a container with further options.
-func (p *containedPostgres) run(b *testing.B, options []string, program string, args ...string) {
-	options = append(options, "--name", p.image, "--network=host", fmt.Sprint("--user=", postgresUser), "--volume", p.dir+":"+p.dir)
-	for _, path := range []string{"/bin", "/lib", "/lib64", "/usr", "/etc/passwd", *postgresDir} {
-		if _, err := os.Stat(path); err == nil {
-			options = append(options, "--volume", path+":"+path+":ro")
-		}
-	}
-	docker(b, nil, slices.Concat([]string{"run"}, options, []string{p.image, filepath.Join(*postgresDir, program)}, args)...)
-	if !slices.Contains(options, "--detach") {
-		docker(b, nil, "rm", p.image)
-	}
+// command runs one of PostgreSQL's programs through setpriv or a wrapper of it, since only root can join a cgroup.
+func (p *ownPostgres) command(setpriv, program string, args ...string) *exec.Cmd {
+	user := strconv.Itoa(postgresUser)
+	first := []string{"--reuid", user, "--regid", user, "--clear-groups", filepath.Join(*postgresDir, program), "-D", p.dir}
+	cmd := exec.Command(setpriv, append(first, args...)...)
+	cmd.Dir = p.dir
+	return cmd
 }
 
 // start starts the server with shared buffers of a size, and returns a connection.
-func (p *containedPostgres) start(b *testing.B, limits []string, buffers int64) *pgx.Conn {
-	p.run(b, append(limits, "--detach"), "postgres", "-D", p.dir, "-p", strconv.Itoa(p.port), "-k", "", "-h", "127.0.0.1",
+func (p *ownPostgres) start(b *testing.B, limits cgroup.Limits, buffers int64) *pgx.Conn {
+	group := cgroup.New(b, limits)
+	cmd := p.command(group.Wrap(b, "setpriv"), "postgres", "-p", strconv.Itoa(p.port), "-k", "", "-h", "127.0.0.1",
 		fmt.Sprintf("--shared_buffers=%dkB", buffers>>10), "--max_parallel_workers_per_gather=0", "--max_wal_size=8GB",
 		"--random_page_cost=1.1", "--effective_io_concurrency=64", "--jit=off")
-	out, err := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", p.image).Output()
-	check(b, err)
-	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
-	check(b, err)
-	p.processes = func() map[string]int { return map[string]int{"server": pid} }
+	check(b, cmd.Start())
+	p.postmaster, p.groups = cmd, []*cgroup.Group{group}
+	b.Cleanup(func() { p.stop(b) })
+	p.processes = func() map[string]int { return map[string]int{"server": cmd.Process.Pid} }
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(200 * time.Millisecond) {
 		if conn, err := pgx.Connect(b.Context(), p.url); err == nil {
 			check(b, conn.Close(b.Context()))
@@ -110,9 +108,10 @@ func (p *containedPostgres) start(b *testing.B, limits []string, buffers int64) 
 	return p.connect(b)
 }
 
-// stop shuts the server down cleanly.
-func (p *containedPostgres) stop(b *testing.B) {
-	docker(b, nil, "kill", "--signal=INT", p.image)
-	docker(b, nil, "wait", p.image)
-	docker(b, nil, "rm", p.image)
+// stop shuts the server down cleanly, if it runs.
+func (p *ownPostgres) stop(b *testing.B) {
+	if cmd := p.postmaster; cmd != nil {
+		p.postmaster = nil
+		check(b, errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()))
+	}
 }

@@ -32,7 +32,7 @@ const (
 
 // BenchmarkLarge grows an indexed table beyond the memory of one shard, by inserts under random keys, and searches it. No
 // query repeats. Reads are the primary's system calls, so the page cache does not hide them, and those of its sockets count
-// too. In the end the nodes move to small machines, which need a Docker engine, and TMPDIR on a disk.
+// too. In the end the nodes move to small machines, which need root, and TMPDIR on a disk.
 //
 //	go test ./bench/search -v -run - -bench 'Large$' -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
 //

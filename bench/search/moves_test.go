@@ -11,33 +11,35 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 	"golang.org/x/sync/errgroup"
 )
 
 var baseline = flag.String("baseline", "", "another binary of Helios, with which MoveCost and LargeCost compare this one")
 
 // BenchmarkDoubling doubles clusters that have -rows indexed rows on each shard, without a named rate limit. Each
-// node runs in a container with -cpus cores, as in Observed. The ratio is to the time of the smallest cluster.
+// node runs in a cgroup with -cpus cores, as in Observed. The ratio is to the time of the smallest cluster.
 // It needs -benchtime 1x.
 func BenchmarkDoubling(b *testing.B) {
 	chart := plot{xLabel: "shards before", yLabel: "seconds to double the cluster"}
 	var first time.Duration
 	for _, shards := range []int{1, 2, 4} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster, data := startContainers(b, "", shards), newDataset(b)
+			cluster, data := startConfined(b, "", shards, 2*shards, cgroup.Limits{}), newDataset(b)
 			data.rows *= shards
-			t, conn := &table{side: "hash", server: cluster.server, data: data}, cluster.connect(b)
+			t, conn := &table{side: "hash", server: cluster, data: data}, cluster.connect(b)
 			t.load(b)
 			for shard := shards + 1; shard <= 2*shards; shard++ {
-				cluster.startShard(b, shard, cluster.env...)
+				cluster.startShard(b, shard, cluster.launcher)
 			}
-			cluster.findNodes(b)
-			cluster.limit(b, *cpus)
+			cluster.measureIdle()
+			cluster.setCores(b, *cpus)
 			used, took := cluster.during(func() {
 				execute(b, conn, fmt.Sprintf("CALL helios.reshard(%d)", 2*shards))
 				b.ReportMetric(awaitJob(b, conn), "MB")
 			})
-			cluster.limit(b, float64(runtime.NumCPU()))
+			cluster.setCores(b, float64(runtime.NumCPU()))
 			t.checkRows(b, conn)
 			if first == 0 {
 				first = took

@@ -3,20 +3,15 @@
 package search
 
 import (
-	"bytes"
-	"cmp"
 	"flag"
 	"fmt"
-	"maps"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
 var cpus = flag.Float64("cpus", 0.1, "processor quota of each shard node in Observed and Doubling, in cores")
@@ -133,22 +128,22 @@ func (w *workload) busiestMicros() float64 {
 // check of recall takes seconds.
 const observedRound = 5 * time.Second
 
-// BenchmarkObserved counts statements a second while each shard node runs in a container with -cpus cores,
-// as if it had a small machine of its own. It needs a Docker engine. The router and the clients have no
+// BenchmarkObserved counts statements a second while each shard node runs in a cgroup with -cpus cores,
+// as if it had a small machine of its own. It needs root. The router and the clients have no
 // quota, and stand for enough of them. A rate means little if machine-share is near 1: lower -cpus then.
 func BenchmarkObserved(b *testing.B) {
 	data := newDataset(b)
 	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to two shards", relative: true}
 	for _, shards := range []int{1, 2, 4, 8} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster := startContainers(b, "", shards)
+			cluster := startConfined(b, "", shards, shards, cgroup.Limits{})
 			cluster.clients = *clients * shards
-			for _, work := range scaledWorks(b, cluster.server, data) {
+			for _, work := range scaledWorks(b, cluster, data) {
 				b.Run("work="+work.name, func(b *testing.B) {
 					w := work.prepare(b)
 					w.warm(b)
-					cluster.limit(b, *cpus)
-					defer cluster.limit(b, float64(runtime.NumCPU()))
+					cluster.setCores(b, *cpus)
+					defer cluster.setCores(b, float64(runtime.NumCPU()))
 					// The first searches under the quota are slower than later ones, so they are not measured.
 					for began := time.Now(); strings.HasPrefix(work.name, "search") && time.Since(began) < 2*observedRound; w.next += roundSize {
 						w.run(b, w.next, roundSize)
@@ -169,73 +164,4 @@ func BenchmarkObserved(b *testing.B) {
 		})
 	}
 	chart.save(b, "observed.svg")
-}
-
-// containers is a cluster whose shard nodes run in containers.
-type containers struct {
-	*server
-	image string
-	env   []string // with which scripts/cluster starts a node in a container
-	names []string
-}
-
-// startContainers starts a cluster without quotas, which ends with the benchmark. dir and env are as in startCluster.
-func startContainers(b *testing.B, dir string, shards int, env ...string) *containers {
-	c := newContainers(b, shards, env...)
-	c.server = startCluster(b, dir, shards, c.env...)
-	b.Cleanup(func() { check(b, c.stop()) })
-	c.findNodes(b)
-	return c
-}
-
-// newContainers makes an empty image, which is removed with the benchmark. It starts nothing.
-func newContainers(b *testing.B, shards int, env ...string) *containers {
-	if _, err := exec.LookPath("docker"); err != nil {
-		b.Skip("no Docker engine")
-	}
-	wrapper, err := filepath.Abs("testdata/contain")
-	check(b, err)
-	binary, err := filepath.Abs(cmp.Or(os.Getenv("HELIOS"), "../../bin/helios"))
-	check(b, err)
-	image := fmt.Sprintf("helios-bench-%d-%d", os.Getpid(), shards)
-	docker(b, make([]byte, 1024), "import", "-", image) // an empty archive
-	b.Cleanup(func() { docker(b, nil, "rmi", "--force", image) })
-	return &containers{image: image, env: append(env, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
-}
-
-// findNodes records the containers and their processes. The cluster's own files name only Docker's clients.
-func (c *containers) findNodes(b *testing.B) {
-	pids := c.pidFiles()
-	c.names, c.idle = nil, nil
-	for _, node := range slices.Sorted(maps.Keys(pids)) {
-		if !strings.HasPrefix(node, "s") {
-			continue
-		}
-		name := c.image + "-" + node
-		c.names = append(c.names, name)
-		for pids[node] = 0; pids[node] == 0; time.Sleep(100 * time.Millisecond) { // the router does not wait for standbys
-			if exec.Command("../../scripts/cluster", "pid", c.dir, node).Run() != nil {
-				b.Fatalf("%s has ended: see its log in %s", node, c.dir)
-			}
-			out, _ := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", name).Output()
-			pids[node], _ = strconv.Atoi(strings.TrimSpace(string(out)))
-		}
-	}
-	c.processes = func() map[string]int { return pids }
-	c.measureIdle()
-}
-
-// limit sets the quota of each node. Its period is short, so that a throttled node misses no heartbeat.
-func (c *containers) limit(b *testing.B, cores float64) {
-	const periodMicros = 25_000
-	docker(b, nil, append([]string{"update", fmt.Sprint("--cpu-period=", periodMicros), fmt.Sprint("--cpu-quota=", int(cores*periodMicros))}, c.names...)...)
-}
-
-func docker(b *testing.B, input []byte, args ...string) {
-	b.Helper()
-	cmd := exec.Command("docker", args...)
-	cmd.Stdin = bytes.NewReader(input)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		b.Fatalf("docker %s: %v: %s", args[0], err, out)
-	}
 }

@@ -6,11 +6,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +20,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sys/unix"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
 // server is a Helios cluster or the peer.
@@ -27,6 +31,9 @@ type server struct {
 	processes func() map[string]int // process IDs by name
 	clients   int                   // concurrent ones; 0 for -clients
 	idle      usage                 // per second
+
+	groups   []*cgroup.Group // of the shard nodes, or of the peer; none without quotas
+	launcher string          // the setting with which scripts/cluster starts a node in its group
 }
 
 func clusterScript(verb, dir string, env ...string) (string, error) {
@@ -57,6 +64,44 @@ func startCluster(b *testing.B, dir string, shards int, env ...string) *server {
 	s.processes = s.pidFiles
 	s.measureIdle()
 	return s
+}
+
+// startConfined starts a cluster that ends with the benchmark, with each shard node in a cgroup of its own. It may grow
+// to shardsMax shards. dir is as in startCluster.
+func startConfined(b *testing.B, dir string, shards, shardsMax int, limits cgroup.Limits) *server {
+	groups, launcher := confineNodes(b, shardsMax, limits)
+	s := startCluster(b, dir, shards, launcher)
+	b.Cleanup(func() { check(b, s.stop()) })
+	s.groups, s.launcher = groups, launcher
+	return s
+}
+
+// confineNodes creates a cgroup for each node of some shards, and returns the fields of a server that uses them.
+func confineNodes(b *testing.B, shards int, limits cgroup.Limits) (groups []*cgroup.Group, launcher string) {
+	binary, err := filepath.Abs(cmp.Or(os.Getenv("HELIOS"), "../../bin/helios"))
+	check(b, err)
+	byNode := map[string]*cgroup.Group{}
+	for shard := 1; shard <= shards; shard++ {
+		for _, letter := range []string{"a", "b"} {
+			byNode[fmt.Sprint("s", shard, letter)] = cgroup.New(b, limits)
+		}
+	}
+	return slices.Collect(maps.Values(byNode)), "HELIOS=" + cgroup.WrapNodes(b, binary, byNode)
+}
+
+// setCores sets the processor quota of each shard node.
+func (s *server) setCores(b *testing.B, cores float64) {
+	for _, g := range s.groups {
+		g.SetCores(b, cores)
+	}
+}
+
+// diskReads returns the reads that all groups have sent to disks.
+func (s *server) diskReads(b *testing.B) (sum int) {
+	for _, g := range s.groups {
+		sum += g.DiskReads(b)
+	}
+	return sum
 }
 
 // pidFiles returns the processes that scripts/cluster has started, by name.
@@ -175,6 +220,7 @@ func (s *server) during(work func()) (usage, time.Duration) {
 // process has been busy in all of them, or all together have, as when they warm their caches after a restart.
 func (s *server) measureIdle() {
 	const busyFrom = 100 * time.Millisecond
+	s.idle = nil // during subtracts it
 	idle := usage{}
 	for seconds, busy := 0, true; seconds < 4 || busy && seconds < 600; seconds++ {
 		used, _ := s.during(func() { time.Sleep(time.Second) })
