@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e && linux
 
 package e2e
 
@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,12 +24,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/heliosdb/helios/internal/test/cgroup"
 )
 
-var (
-	memoryFor    = flag.Duration("memory-for", 0, "how long TestMemoryBudget repeats its load; it then also compares rates by the clock")
-	memoryCgroup = flag.String("memory-cgroup", "", "a memory cgroup, v1 or v2, below which TestMemoryBudget limits each process")
-)
+var memoryCgroup = flag.Bool("memory-cgroup", false, "run each process of MemoryBudget in a cgroup that kills it at 1.15 times its budget")
 
 const (
 	budgetMB  = 400
@@ -42,12 +40,34 @@ const (
 // TestMemoryBudget runs a drawn mix of heavy work with as many clients as fit, and with ten times as many. Slow and
 // blocked clients stay connected meanwhile.
 func TestMemoryBudget(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("it reads /proc")
+	rounds := 0
+	overload(t, func() bool { rounds++; return rounds == 1 })
+}
+
+// BenchmarkMemoryBudget repeats the test's load for -benchtime. Ten times the clients must keep 70 % of the rate.
+func BenchmarkMemoryBudget(b *testing.B) {
+	fitting, crowded := overload(b, b.Loop)
+	if b.Failed() {
+		return
 	}
+	byProcessor := crowded.rate(crowded.processor) / fitting.rate(fitting.processor)
+	byClock := crowded.rate(crowded.clock) / fitting.rate(fitting.clock)
+	b.ReportMetric(byProcessor, "cpu-rate-ratio")
+	b.ReportMetric(byClock, "clock-rate-ratio")
+	if min(byProcessor, byClock) < 0.7 {
+		b.Errorf("ten times the clients have %.2f of the rate by processor time, and %.2f by the clock; want 0.7", byProcessor, byClock)
+	}
+}
+
+// overload alternates few and many clients while again returns true, and checks the memory of each process.
+func overload(t testing.TB, again func() bool) (fitting, crowded effort) {
 	env := []string{"HELIOS_SHARDS=2", fmt.Sprintf("HELIOS_MEMORY=%dMB", budgetMB)}
-	if *memoryCgroup != "" {
-		env = append(env, "HELIOS="+confined(t, *memoryCgroup))
+	if *memoryCgroup {
+		groups := map[string]*cgroup.Group{}
+		for _, name := range mixProcesses {
+			groups[name] = cgroup.New(t, cgroup.Limits{MemoryBytes: allowedMB << 20})
+		}
+		env = append(env, "HELIOS="+cgroup.WrapNodes(t, helios, groups))
 	}
 	m := newMix(start(t, env...))
 	const primaries = "SELECT string_agg(node_id || ' ' || term, ', ' ORDER BY shard) FROM helios.cluster_nodes WHERE role = 'primary'"
@@ -59,14 +79,10 @@ func TestMemoryBudget(t *testing.T) {
 	finishSlow := m.beSlow()
 
 	// The speed of a shared machine drifts, so each crowded run lies between two with few clients.
-	var crowded effort
-	fitting := m.run(clientsThatFit, 2)
-	for began := time.Now(); !t.Failed(); {
+	fitting = m.run(clientsThatFit, 2)
+	for !t.Failed() && again() {
 		crowded.add(m.run(10*clientsThatFit, 8))
 		fitting.add(m.run(clientsThatFit, 2))
-		if time.Since(began) >= *memoryFor {
-			break
-		}
 	}
 	finishSlow()
 	stop()
@@ -81,37 +97,7 @@ func TestMemoryBudget(t *testing.T) {
 	if after := value[string](t, connect(t, m.url), primaries); after != before {
 		t.Errorf("the primaries and terms were %s, and are %s", before, after)
 	}
-	byProcessor, byClock := crowded.rate(crowded.processor)/fitting.rate(fitting.processor), crowded.rate(crowded.clock)/fitting.rate(fitting.clock)
-	t.Logf("ten times the clients have %.2f of the rate by processor time, and %.2f by the clock", byProcessor, byClock)
-	if byProcessor < 0.7 || *memoryFor > 0 && byClock < 0.7 {
-		t.Error("the rate falls below 70 %")
-	}
-}
-
-// confined returns a program that runs helios in a cgroup of its own, which kills it above allowedMB.
-func confined(t *testing.T, parent string) string {
-	prefix := filepath.Join(parent, fmt.Sprint("helios-", os.Getpid(), "-"))
-	path := filepath.Join(t.TempDir(), "helios")
-	text := fmt.Sprintf(`#!/bin/sh -e
-group=%q$$
-mkdir "$group"
-if [ -f "$group/memory.max" ]; then limit=memory.max; else limit=memory.limit_in_bytes; fi
-echo %dM > "$group/$limit"
-echo $$ > "$group/cgroup.procs"
-exec %q "$@"
-`, prefix, allowedMB, helios)
-	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		groups, _ := filepath.Glob(prefix + "*")
-		for _, group := range groups {
-			if err := os.Remove(group); err != nil {
-				t.Log(err)
-			}
-		}
-	})
-	return path
+	return fitting, crowded
 }
 
 // effort is what some rounds of the mix have taken.
