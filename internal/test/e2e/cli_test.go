@@ -16,7 +16,7 @@ import (
 )
 
 // command runs helios until it ends by itself.
-func command(t *testing.T, args ...string) (out, errs string, code int) {
+func command(t testing.TB, args ...string) (out, errs string, code int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), slowdown*60*time.Second)
 	defer cancel()

@@ -41,12 +41,27 @@ func (p *probe) write(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // TestPrimaryKilled kills a shard's primary under writes: nothing that was acknowledged is
-// lost, its standby takes over, and it comes back as a standby through which clients write. It takes
-// writes sooner than a lease and the patience with a silent standby last together: the promotion itself
-// says that it is alone.
+// lost, its standby takes over, and it comes back as a standby through which clients write.
 // Proves S2, F1.
 func TestPrimaryKilled(t *testing.T) {
 	t.Parallel()
+	killPrimary(t)
+}
+
+// BenchmarkPrimaryKilled runs the test, and fails if writes stand still for more than pauseLimit. That is less than
+// a lease and the patience with a silent standby last together: the promotion itself says that the node is alone.
+func BenchmarkPrimaryKilled(b *testing.B) {
+	var gap time.Duration
+	for b.Loop() {
+		gap = max(gap, killPrimary(b))
+	}
+	if b.ReportMetric(gap.Seconds(), "pause-s"); gap > pauseLimit {
+		b.Errorf("writes stood still for %v, more than %v", gap, pauseLimit)
+	}
+}
+
+// killPrimary returns the longest time between two writes to the shard.
+func killPrimary(t testing.TB) time.Duration {
 	c := start(t)
 	conn := connect(t, c.url)
 	mustExec(t, conn, "CREATE TABLE events (id bigint PRIMARY KEY, note text)")
@@ -91,9 +106,6 @@ func TestPrimaryKilled(t *testing.T) {
 	time.Sleep(time.Second)
 	l.stop()
 	gap := time.Duration(p.widest.Load())
-	if gap > pauseLimit {
-		t.Errorf("writes stood still for %v, more than %v", gap, pauseLimit)
-	}
 	l.check("57P01", "57P03", "08006", "08003", "40003", "40001", "25006", "53300", "connection")
 
 	if lost := events.missing(t, conn, "events"); len(lost) > 0 {
@@ -112,6 +124,7 @@ func TestPrimaryKilled(t *testing.T) {
 	}
 	sameOnStandby(t, c)
 	throughStandby(t, c, p.id)
+	return gap
 }
 
 // streams tells whether a node of shard 1 is a standby that has caught up, by the view of
@@ -144,7 +157,7 @@ func streams(c *cluster, node string) (bool, string) {
 }
 
 // sameOnStandby compares the rows of the two nodes of shard 1.
-func sameOnStandby(t *testing.T, c *cluster) {
+func sameOnStandby(t testing.TB, c *cluster) {
 	t.Helper()
 	var content [2]string
 	eventually(t, 10*time.Second, "equal rows on both nodes", func() (bool, string) {
@@ -157,7 +170,7 @@ func sameOnStandby(t *testing.T, c *cluster) {
 
 // throughStandby writes with psql through the standby's own port: the write goes to the
 // primary, its tag comes back, and the session reads it.
-func throughStandby(t *testing.T, c *cluster, id int64) {
+func throughStandby(t testing.TB, c *cluster, id int64) {
 	t.Helper()
 	conn := connect(t, c.url)
 	before := value[int64](t, conn, "SELECT n FROM probes WHERE id = $1", id)

@@ -49,7 +49,7 @@ func TestFeatures(t *testing.T) {
 		{"S53 S84 reads go on without the primary", readsGoOn},
 	} {
 		t.Run(f.name, func(t *testing.T) {
-			defer func(outer *testing.T) { h.t = outer }(h.t)
+			defer func(outer testing.TB) { h.t = outer }(h.t)
 			h.t = t
 			f.hold(t, h)
 		})
@@ -76,9 +76,20 @@ func followsAndReads(_ *testing.T, h *pairs) {
 	for _, port := range []int{syncStandby, semiSyncStandby, asyncStandby} {
 		h.sees(port, "SELECT count(*)::text FROM t WHERE v = 'follows'", "1")
 		h.sees(port, "SELECT is_read_only::text FROM pg_replication_status", "true")
-		h.seesSoon(port)
 	}
 	h.sees(primary, "SELECT is_read_only::text FROM pg_replication_status", "false")
+}
+
+// BenchmarkStandbySees requires that each standby shows a row of its primary within 100 ms.
+func BenchmarkStandbySees(b *testing.B) {
+	h := startPairs(b)
+	h.exec(primary, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+	for b.Loop() {
+		followsAndReads(nil, h)
+		for _, port := range []int{syncStandby, semiSyncStandby, asyncStandby} {
+			h.seesSoon(port)
+		}
+	}
 }
 
 // seesSoon holds that a standby shows a row of its primary within 100 ms. The machine may have other

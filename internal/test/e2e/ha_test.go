@@ -20,13 +20,13 @@ import (
 // pairs is a running cluster of scripts/ha-cluster: a primary, three standbys, an observer
 // and a proxy.
 type pairs struct {
-	t      *testing.T
+	t      testing.TB
 	env    []string
 	offset int
 }
 
 // startPairs starts the six nodes on ports of their own, until the test ends.
-func startPairs(t *testing.T, settings ...string) *pairs {
+func startPairs(t testing.TB, settings ...string) *pairs {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "ha")
 	h := &pairs{t: t, offset: freeOffset(t)}
@@ -54,7 +54,7 @@ func startPairs(t *testing.T, settings ...string) *pairs {
 }
 
 // freeOffset finds a number that moves all ports of the tutorial's cluster to free ones.
-func freeOffset(t *testing.T) int {
+func freeOffset(t testing.TB) int {
 next:
 	for {
 		offset := freePorts(t, 120) - 15400

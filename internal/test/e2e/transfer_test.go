@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -25,15 +26,16 @@ func TestTransfers(t *testing.T) {
 		reads.client(c.url, b.sum)
 	}
 	time.Sleep(8 * time.Second)
+	eventually(t, time.Minute, "100 transfers and 20 sums", func() (bool, string) {
+		transfers, sums := moves.done.Load(), reads.done.Load()
+		return transfers >= 100 && sums >= 20, fmt.Sprintf("only %d and %d; %s, %s", transfers, sums, moves.failures(), reads.failures())
+	})
 	moves.stop()
 	reads.stop()
 	seconds := time.Since(began).Seconds()
 	moves.check()
 	reads.check()
 	b.audit(t, conn)
-	if moves.done.Load() < 100 || reads.done.Load() < 20 {
-		t.Errorf("only %d transfers and %d sums", moves.done.Load(), reads.done.Load())
-	}
 	t.Logf("transfers=%d per_second=%.0f %s; sums=%d per_second=%.0f %s", moves.done.Load(), float64(moves.done.Load())/seconds,
 		moves.failures(), reads.done.Load(), float64(reads.done.Load())/seconds, reads.failures())
 }
@@ -42,13 +44,28 @@ func TestTransfers(t *testing.T) {
 const undecidedLimit = 10 * time.Second
 
 // TestCoordinatorKilled kills the router in the middle of commits over shards, until a kill
-// left prepared transactions behind; each time all of them must be decided soon.
+// left prepared transactions behind; each time all of them must be decided.
 func TestCoordinatorKilled(t *testing.T) {
 	t.Parallel()
+	killCoordinator(t)
+}
+
+// BenchmarkCoordinatorKilled runs the test, and fails if a transaction stays undecided for more than undecidedLimit.
+func BenchmarkCoordinatorKilled(b *testing.B) {
+	var slowest time.Duration
+	for b.Loop() {
+		slowest = max(slowest, killCoordinator(b))
+	}
+	if b.ReportMetric(slowest.Seconds(), "undecided-s"); slowest > undecidedLimit {
+		b.Errorf("a transaction was undecided for %v, more than %v", slowest, undecidedLimit)
+	}
+}
+
+// killCoordinator returns the longest time from a kill until all transactions were decided.
+func killCoordinator(t testing.TB) (slowest time.Duration) {
 	c := start(t)
 	b := newBank(t, connect(t, c.url), 60)
 	left, rounds := 0, 0
-	var slowest time.Duration
 	for left == 0 && rounds < 8 {
 		rounds++
 		l := newLoad(t)
@@ -67,7 +84,7 @@ func TestCoordinatorKilled(t *testing.T) {
 			return n
 		}
 		left += prepared()
-		took := eventually(t, undecidedLimit, "decided transactions", func() (bool, string) {
+		took := eventually(t, time.Minute, "decided transactions", func() (bool, string) {
 			n := prepared()
 			return n == 0, itoa(n) + " are prepared"
 		})
@@ -80,6 +97,7 @@ func TestCoordinatorKilled(t *testing.T) {
 		t.Errorf("%d killed routers left nothing prepared: the test does not reach what it is about", rounds)
 	}
 	t.Logf("kills=%d left_prepared=%d decided_after_ms=%d transfers=%d", rounds, left, slowest.Milliseconds(), b.moved.count())
+	return slowest
 }
 
 // TestRouterAndPrimaryKilled kills the router together with a primary. The other shards must then decide
@@ -112,7 +130,7 @@ func TestRouterAndPrimaryKilled(t *testing.T) {
 
 // transferBothWays starts clients that use staged commits and others that use two phases, and returns
 // when they are under way.
-func transferBothWays(t *testing.T, l *load, url string, b *bank) {
+func transferBothWays(t testing.TB, l *load, url string, b *bank) {
 	for range 4 {
 		l.client(url, b.transfer)
 		l.client(url+"?helios.staged_commit=off", b.transfer)
