@@ -489,8 +489,20 @@ func keys(items []Item) (out []string) {
 	return out
 }
 
-// TestStopWithClients: a member that is stopped does not wait for clients that watch it.
-func TestStopWithClients(t *testing.T) {
+// TestStopWithClients: a member stops without an error while clients watch it.
+func TestStopWithClients(t *testing.T) { stopWithClients(t) }
+
+// BenchmarkStopWithClients fails if the member waits for those clients, which takes seconds.
+func BenchmarkStopWithClients(b *testing.B) {
+	for b.Loop() {
+		if took := stopWithClients(b); took > 3*time.Second {
+			b.Errorf("it took %v", took)
+		}
+	}
+}
+
+// stopWithClients returns the time that the member took to stop.
+func stopWithClients(t testing.TB) time.Duration {
 	member, err := OpenEmbedded(t.Context(), Options{Name: "a", Cluster: "stop", Dir: t.TempDir(), Listen: "127.0.0.1:0", ListenPeers: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -513,7 +525,5 @@ func TestStopWithClients(t *testing.T) {
 	if err := member.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("it took %v", took)
-	}
+	return time.Since(began)
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -258,7 +261,28 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	wantText(t, conn, `SELECT count(DISTINCT n) FROM (VALUES ((SELECT sum(documents) FROM tenants)), ((SELECT count(*) FROM documents)),
 		((SELECT count(*) FROM comments)), ((SELECT count(*) FROM embeddings))) counts (n)`, "1")
 	wantText(t, conn, failedChecks, "")
-	if t.Logf("%d writes, the longest of %v", len(app.confirmed), app.pause); sample.Long() && app.pause > time.Second { // a busy machine pauses by itself
-		t.Error("a write has paused for more than a second")
+	t.Logf("%d writes, the longest of %v", len(app.confirmed), app.pause)
+}
+
+// BenchmarkTablesLeaveUnderLoad runs the test at full size, and fails if a write outside the failover takes more than a second.
+// The test runs in a child process, because the nodes of this package need a *testing.T.
+func BenchmarkTablesLeaveUnderLoad(b *testing.B) {
+	var longest time.Duration
+	for b.Loop() {
+		child := exec.CommandContext(b.Context(), os.Args[0], "-test.v", "-test.run=^TestTablesLeaveUnderLoad$")
+		child.Env = append(os.Environ(), "HELIOS_LONG=1")
+		out, err := child.CombinedOutput()
+		logged := regexp.MustCompile(`writes, the longest of (\S+)`).FindSubmatch(out)
+		if err != nil || logged == nil {
+			b.Fatalf("%v\n%s", err, out)
+		}
+		pause, err := time.ParseDuration(string(logged[1]))
+		if err != nil {
+			b.Fatal(err)
+		}
+		longest = max(longest, pause)
+	}
+	if b.ReportMetric(longest.Seconds(), "longest-write-s"); longest > time.Second {
+		b.Errorf("a write has paused for %v, more than a second", longest)
 	}
 }

@@ -21,17 +21,20 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A trial bounds one call. Times are processor time, so that a busy machine fails nothing.
+// A trial bounds one call. Times are processor time.
 type trial struct {
-	bytes           int           // of each argument, as far as its type allows
-	cancel, timeout time.Duration // when the call's context ends, and when it must have returned
+	bytes  int           // of each argument, as far as its type allows
+	cancel time.Duration // when the call's context ends
 }
+
+// A call must have returned after promptCall in the benchmark. The test only detects a call that hangs.
+const promptCall, hangingCall = 2 * time.Second, 20 * time.Second
 
 // Every function gets many combinations of arguments in the first trial. The one that allocates most and
 // the slowest go on to the second, if they could fail there.
 var (
-	firstTrial  = trial{16 << 10, 5 * time.Millisecond, 2 * time.Second}
-	secondTrial = trial{2 << 20, 100 * time.Millisecond, 2 * time.Second}
+	firstTrial  = trial{16 << 10, 5 * time.Millisecond}
+	secondTrial = trial{2 << 20, 100 * time.Millisecond}
 )
 
 const (
@@ -47,27 +50,45 @@ const (
 	smallestBytes    = 16
 	combinationsMax  = 16
 	largeFromSetting = "HELIOS_LARGE_FROM"
+	largeTimeSetting = "HELIOS_LARGE_TIME"
 )
 
 // TestLargeArguments calls every function, operator, aggregate and cast with large arguments. Each must
-// return soon after its context has ended, within a cap on memory; errors are fine. A call cannot be
+// return after its context has ended, within a cap on memory; errors are fine. A call cannot be
 // stopped from outside, so a child process makes them, and the next one resumes after a failure.
 // The executor implements window functions and ranks: see its TestLargeWindowArguments.
 func TestLargeArguments(t *testing.T) {
-	subjects := largeSubjects()
-	if from, err := strconv.Atoi(os.Getenv(largeFromSetting)); err == nil {
-		w := newWatchdog()
-		for i := from; i < len(subjects); i++ {
-			if sample.Has(t, i, largeParts) {
-				fmt.Println("subject", i, subjects[i])
-				subjects[i].try(w)
-			}
-		}
+	from, err := strconv.Atoi(os.Getenv(largeFromSetting))
+	if err != nil {
+		callInChildren(t, hangingCall)
 		return
 	}
+	timeout, err := time.ParseDuration(os.Getenv(largeTimeSetting))
+	if err != nil {
+		t.Fatal(err)
+	}
+	subjects, w := largeSubjects(), newWatchdog(timeout)
+	for i := from; i < len(subjects); i++ {
+		if sample.Has(t, i, largeParts) {
+			fmt.Println("subject", i, subjects[i])
+			subjects[i].try(w)
+		}
+	}
+}
+
+// BenchmarkLargeArguments also requires that each call returns soon after its context has ended. HELIOS_LONG=1 selects all functions.
+func BenchmarkLargeArguments(b *testing.B) {
+	for b.Loop() {
+		callInChildren(b, promptCall)
+	}
+}
+
+// callInChildren reports each subject whose call exceeds the timeout or the caps on memory.
+func callInChildren(t testing.TB, timeout time.Duration) {
+	subjects := largeSubjects()
 	for from := 0; ; from++ {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLargeArguments$")
-		child.Env = append(os.Environ(), fmt.Sprint(largeFromSetting, "=", from), "GOMAXPROCS=2")
+		child.Env = append(os.Environ(), fmt.Sprint(largeFromSetting, "=", from), fmt.Sprint(largeTimeSetting, "=", timeout), "GOMAXPROCS=2")
 		out, err := child.CombinedOutput()
 		if err == nil {
 			return
@@ -234,7 +255,7 @@ func (s subject) try(w *watchdog) {
 	} else {
 		largest.shapes = nil
 	}
-	if slowest.took*time.Duration(scale) > secondTrial.timeout/4 && !slices.Equal(slowest.shapes, largest.shapes) {
+	if slowest.took*time.Duration(scale) > promptCall/4 && !slices.Equal(slowest.shapes, largest.shapes) {
 		w.run(s, slowest.shapes, secondTrial)
 	}
 }
@@ -250,8 +271,9 @@ type outcome struct {
 // watchdog ends the process when a call exceeds its trial.
 type watchdog struct {
 	sync.Mutex
-	check  func()
-	values map[valueKey]sized
+	timeout time.Duration // of each call
+	check   func()
+	values  map[valueKey]sized
 }
 
 type valueKey struct {
@@ -265,8 +287,8 @@ type sized struct {
 	bytes int
 }
 
-func newWatchdog() *watchdog {
-	w := &watchdog{values: map[valueKey]sized{}}
+func newWatchdog(timeout time.Duration) *watchdog {
+	w := &watchdog{timeout: timeout, values: map[valueKey]sized{}}
 	go func() {
 		for range time.Tick(5 * time.Millisecond) {
 			w.Lock()
@@ -314,7 +336,7 @@ func (w *watchdog) run(s subject, shapes []shape, limits trial) outcome {
 	}
 	w.set(func() {
 		took := processorTime() - start
-		if peak = max(peak+base, metric(heap)) - base; took > limits.timeout || peak > heapMax {
+		if peak = max(peak+base, metric(heap)) - base; took > w.timeout || peak > heapMax {
 			fail()
 		}
 		if took > limits.cancel {
