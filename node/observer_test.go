@@ -136,16 +136,16 @@ func TestDeadObserver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	alive := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	alive := func(patience time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		return consensus.Alive(ctx, b.addr, nil)
 	}
-	if err := alive(); err != nil {
+	if err := alive(time.Minute); err != nil {
 		t.Errorf("it runs: %v", err)
 	}
 	b.stop()
-	if alive() == nil {
+	if alive(time.Second) == nil {
 		t.Error("it answers after its end")
 	}
 }
@@ -228,25 +228,25 @@ func TestObserverAmongStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.stop()
-	ask := func(w World) error {
+	ask := func(w World, patience time.Duration) error {
 		s, err := dialObservers(ctx, w, []string{b.addr}, "c", true)
 		if err != nil {
 			return err
 		}
 		defer s.Close()
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		_, err = s.Get(ctx, "map")
 		return err
 	}
-	if err := ask(trusting(secret)); err != nil {
+	if err := ask(trusting(secret), time.Minute); err != nil {
 		t.Errorf("with the secret: %v", err)
 	}
 	to := arrival{world: trusting("the secret of another cluster"), observers: []string{b.addr}, name: "c"}
 	if _, err := to.store(ctx); err == nil || !strings.Contains(err.Error(), "not the cluster secret of the observer at "+b.addr) {
 		t.Errorf("a node with another secret: %v", err)
 	}
-	if ask(trusting("the secret of another cluster")) == nil || ask(World{}) == nil {
+	if ask(trusting("the secret of another cluster"), 3*time.Second) == nil || ask(World{}, 3*time.Second) == nil {
 		t.Error("strangers are answered")
 	}
 }

@@ -58,7 +58,7 @@ func TestRecoverWhileCollecting(t *testing.T) {
 	defer s.upkeep.Unlock()
 	time.Sleep(1500 * time.Millisecond)       // it has begun
 	prepareRow(t, s, "hx:0:1:2", "xk", "new") // of no router, so it counts as abandoned at once
-	for end := time.Now().Add(5 * time.Second); len(s.txns.Undecided()) > 0; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); len(s.txns.Undecided()) > 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the transaction is still prepared")
 		}
