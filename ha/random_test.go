@@ -7,10 +7,12 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 var (
-	seedFlag  = flag.Uint64("ha.seed", 0, "seed of the first random world; 0: a new one")
+	seedFlag  = flag.Uint64("ha.seed", 0, "seed of the first random world; 0: the sample chooses")
 	stepsFlag = flag.Int("ha.steps", 1_000_000, "steps over all random worlds")
 )
 
@@ -21,7 +23,7 @@ var (
 func TestRandom(t *testing.T) {
 	seed := *seedFlag
 	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
+		seed = 1 + sample.Number(t)*uint64(*stepsFlag)
 	}
 	t.Logf("rerun with -ha.seed=%d", seed)
 	const perWorld = 2000

@@ -2,7 +2,6 @@ package router_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -155,7 +154,7 @@ func TestConcurrentDefinitions(t *testing.T) {
 		c := routers[i%2]()
 		clients.Go(func() {
 			for j := range 12 {
-				own := strings.NewReplacer("#", fmt.Sprint("t", i, "_", j), "KEY_TYPE", []string{"int", "text", "numeric"}[rand.IntN(3)]).Replace
+				own := strings.NewReplacer("#", fmt.Sprint("t", i, "_", j), "KEY_TYPE", []string{"int", "text", "numeric"}[(i+j)%3]).Replace
 				c.expectCode(own(`BEGIN; CREATE TABLE # (k KEY_TYPE PRIMARY KEY, s serial); INSERT INTO # VALUES ('1'), ('2');
 					CREATE UNIQUE INDEX ON # (s); ALTER TABLE # ADD r float DEFAULT random(); UPDATE # SET s = -s`), "")
 				if j%4 == 3 {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/test/sample"
 	"github.com/heliosdb/helios/router"
 )
 
@@ -91,7 +92,7 @@ func TestOrphans(t *testing.T) {
 		}[rnd.IntN(21)]
 	}
 	allowed := []string{"23503", "23505", "40001", "40P01", "25P02"}
-	seed := rand.Uint64()
+	seed := sample.Number(t)
 	t.Logf("seed %d", seed)
 	var wg sync.WaitGroup
 	for k := range 6 {

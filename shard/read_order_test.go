@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // TestInOrder holds which sorts an index spares, on a server of its own and on the shard of a
@@ -48,7 +50,7 @@ func TestInOrder(t *testing.T) {
 // TestTopRows holds that the first rows by the primary key, which a shard of a cluster looks for
 // unit by unit, are those that sorting all rows returns.
 func TestTopRows(t *testing.T) {
-	seed := rand.Uint64()
+	seed := sample.Number(t)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))
 	s := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots)).session()

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/internal/test/sample"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -25,7 +26,7 @@ import (
 // each byte that was written to the log, as kill -9 does (what was written stays) and as a
 // power loss does (of what was not synced, nothing or some blocks stay), and opens what is
 // left: it holds exactly a prefix of the history, with everything that anybody had seen or
-// been told of. Without HELIOS_LONG it takes one byte of many, others in each run.
+// been told of. Without HELIOS_LONG it takes one byte of many, others in each sample.
 func TestPowerLossAtEveryByte(t *testing.T) { losePower(t, 0, 250) }
 
 // TestPowerLossInParts is the same with transactions that are logged in parts: all of one is
@@ -33,7 +34,7 @@ func TestPowerLossAtEveryByte(t *testing.T) { losePower(t, 0, 250) }
 func TestPowerLossInParts(t *testing.T) { losePower(t, 200, 100) }
 
 func losePower(t *testing.T, inParts int64, tries int) {
-	seed := uint64(time.Now().UnixNano())
+	seed := sample.Number(t)
 	rng := rand.New(rand.NewPCG(seed, 7))
 	rec := recordHistory(t, rng, inParts)
 	whole := rec.history

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // elastic is a cluster whose shards change while clients work and processes fail.
@@ -42,7 +44,10 @@ func TestElasticCluster(t *testing.T) {
 	if os.Getenv("HELIOS_LONG") != "" {
 		rows, faults, pause = 20_000, 4, 20*time.Millisecond
 	}
-	seed, _ := strconv.ParseUint(os.Getenv("HELIOS_SEED"), 10, 64)
+	seed, err := strconv.ParseUint(os.Getenv("HELIOS_SEED"), 10, 64)
+	if err != nil {
+		seed = sample.Number(t)
+	}
 	t.Logf("HELIOS_SEED=%d", seed)
 	e := startElastic(t, seed, faults)
 	check := e.startClients(rows, pause)

@@ -1,6 +1,6 @@
-// Package sample chooses the part of a long test matrix that a run covers. HELIOS_SAMPLE numbers
-// the part; make sets it to the number of commits that change Go files, so one commit always runs the
-// same tests and consecutive ones cover them all. HELIOS_LONG=1 selects everything.
+// Package sample chooses the seeds, and the part of a long test matrix, that a run covers. HELIOS_SAMPLE numbers
+// the choice. make sets it to the number in .ci/sample, so that every run of the gate tests the same, and
+// .ci/explore draws a new one. HELIOS_LONG=1 selects whole matrices.
 package sample
 
 import (
@@ -15,10 +15,12 @@ import (
 // Long reports whether matrices run whole.
 func Long() bool { return os.Getenv("HELIOS_LONG") != "" }
 
-// Number returns HELIOS_SAMPLE, or 0 if it is not set.
+// Number returns HELIOS_SAMPLE, or 0 if it is not set. The attribute tells internal/test/schedule that the test is
+// worth repeating with other samples.
 func Number(tb testing.TB) uint64 {
 	tb.Helper()
 	text := os.Getenv("HELIOS_SAMPLE")
+	tb.Attr("sample", text)
 	if text == "" {
 		return 0
 	}

@@ -93,6 +93,6 @@ func seeds(t *testing.T) (first, count uint64) {
 	if sample.Long() {
 		return 1, seedCount
 	}
-	const parts = min(32, seedCount)
-	return 1 + sample.Number(t)%parts*(seedCount/parts), seedCount / parts
+	count = max(1, seedCount/32)
+	return 1 + sample.Number(t)*count%(firstFlip-count), count
 }
