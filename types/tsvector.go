@@ -275,7 +275,11 @@ func (s *tsScanner) word(delimiters string) (string, error) {
 
 func parseTSVector(text string) (Value, error) {
 	s := tsScanner{kind: "tsvector", input: text, rest: text}
-	var lexemes []Lexeme
+	words := 0
+	for range strings.FieldsSeq(text) {
+		words++
+	}
+	lexemes := make([]Lexeme, 0, words) // growing it would leave five times its size as garbage
 	for s.skipSpace(); s.rest != ""; s.skipSpace() {
 		word, err := s.word(":")
 		if err != nil {
