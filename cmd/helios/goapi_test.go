@@ -1,4 +1,4 @@
-package helios_test
+package main
 
 import (
 	"errors"
@@ -22,8 +22,10 @@ var (
 )
 
 // TestGoAPI compiles each name of docs/go-api.md, and each example that it links, in a module of their own. That
-// cannot import internal packages.
+// cannot import internal packages. The command imports nearly all of those packages, so Go's cache has them by now.
 func TestGoAPI(t *testing.T) {
+	const module = "github.com/heliosdb/helios/"
+	t.Chdir(moduleRoot)
 	page := readText(t, "docs/go-api.md")
 	root, err := os.Getwd()
 	if err != nil {
@@ -58,15 +60,6 @@ func TestGoAPI(t *testing.T) {
 	if rest := harnessErrors.ReplaceAll(out, nil); err != nil && (len(out) == 0 || len(rest) > 0) {
 		t.Errorf("%v\n%s", err, rest)
 	}
-}
-
-func readText(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 // declaresType reports whether a top-level package has a type of that name.
