@@ -126,7 +126,7 @@ func (f *fitness) function() *builtin.Func {
 	})
 }
 
-// problemOf asks another node. One of an earlier release has none.
+// problemOf asks another node. One that does not answer has none.
 func (f *fitness) problemOf(ctx context.Context, id string) string {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()

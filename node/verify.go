@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/base/retry"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -70,9 +69,7 @@ func (m *member) verify(ctx context.Context) ([]admin.Verified, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.o.world.versions.inForce() >= protocol.Erasure {
-		defer comparison.End(ctx)
-	}
+	defer comparison.End(ctx)
 	at := comparison.At
 	s, _ := current.Shard(m.o.shard)
 	var all []*comparing

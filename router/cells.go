@@ -8,7 +8,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/sql"
@@ -46,11 +45,10 @@ type CellKeeper struct {
 }
 
 // checkedState identifies the cells and statistics of a table at a check. Another check finds nothing new
-// until the table has other cells, or new statistics because many rows have changed, or the cluster is upgraded.
+// until the table has other cells, or new statistics because many rows have changed.
 type checkedState struct {
 	generation uint32
 	analyzed   int64
-	protocol   protocol.Version
 }
 
 // trainedFrom is the row count at which a table is first trained. A search of fewer rows is fast enough on
@@ -247,7 +245,7 @@ func (k *CellKeeper) due(rel *catalog.Relation, rows float64, calm bool) (task, 
 }
 
 func (k *CellKeeper) stateOf(rel *catalog.Relation) checkedState {
-	f := checkedState{generation: rel.Placement.Generation, protocol: k.r.o.protocol()}
+	f := checkedState{generation: rel.Placement.Generation}
 	if s := k.r.Catalog().Statistics(rel.OID); s != nil {
 		f.analyzed = s.Analyzed
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
@@ -41,14 +40,6 @@ func activeShards(m *cluster.Map) (shards []vectorpart.Shard) {
 		}
 	}
 	return shards
-}
-
-// weighedShards returns the shards over which routing is to spread its requests.
-func (t *trainer) weighedShards(m *cluster.Map) []vectorpart.Shard {
-	if t.r.o.protocol() < protocol.ShardWeights {
-		return nil
-	}
-	return activeShards(m)
 }
 
 // assign distributes a training's new cells over the active shards and stores that in the cluster map. Cells

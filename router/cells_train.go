@@ -254,8 +254,7 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 	}
 	what := fmt.Sprintf("%d cells became %d", len(before.Cells), len(set.Cells))
 	if set == &before {
-		renewable := part.Lenient() && len(t.weighedShards(m)) > 0
-		if !outdated && !renewable {
+		if !outdated && !part.Lenient() {
 			if outdated, err = part.Outdated(sample); err != nil || !outdated {
 				return false, err
 			}
@@ -297,7 +296,7 @@ func (t *trainer) prepare(ctx context.Context, set *centroids.Set, sample [][]fl
 		return nil, err
 	}
 	if coverage != nil {
-		coverage = coverage.Settle(set, owners, t.weighedShards(m))
+		coverage = coverage.Settle(set, owners, activeShards(m))
 	}
 	return vectorpart.Encode(set, coverage), nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/remote"
@@ -128,7 +127,7 @@ func (h clusterHistory) Open(ctx context.Context, request history.Request) ([]hi
 	if err != nil {
 		return nil, err
 	}
-	request.RewriteEvents = h.r.o.protocol() >= protocol.RewriteEvents
+	request.RewriteEvents = true
 	cursors := make([]history.Cursor, len(serving(m)))
 	err = eachShard(m, func(i int, id cluster.ShardID) (err error) {
 		r := request

@@ -5,7 +5,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
@@ -20,9 +19,6 @@ type keyChanges []uint32
 func numberKeyChanges(c *changeBatch) keyChanges {
 	rel := c.t.rel
 	if c.s.steps == nil || c.set == nil || c.carried || !history.HasEvents(c.s.t.Catalog(), rel) {
-		return nil
-	}
-	if c.s.r.o.protocol() < protocol.NumberedKeys && len(c.changes) > 1 {
 		return nil
 	}
 	holder, changed := map[string]int{}, false

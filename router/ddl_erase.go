@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -25,10 +24,6 @@ func vacuumFull(ctx context.Context, t *Tx, x *sql.Analyze) error {
 	tables, err := ddl.Erased(t.Catalog(), x, info.User(), info.SearchPath(), info.Notice)
 	if err != nil || len(tables) == 0 {
 		return err
-	}
-	if t.r.o.protocol() < protocol.Erasure {
-		info.Notice(shardproto.Keeper{Name: "the cluster's protocol version", Remedy: "Finish the upgrade"}.Warning("the files"))
-		return nil
 	}
 	m, err := t.r.clusterMap()
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/remote"
@@ -200,8 +199,8 @@ func (r *Router) FinishTraining(ctx context.Context, info *session.Info, table s
 	return (&trainer{r: r, rel: rel, notice: notice, listedMost: perCell}).finishTraining(ctx)
 }
 
-// SetProtocol sets the cluster's protocol version for a router that is not in use yet.
-func (r *Router) SetProtocol(v protocol.Version) { r.o.Protocol = func() protocol.Version { return v } }
+// SplitTenants has a router that is not in use yet relay only the statements of groups.
+func (r *Router) SplitTenants() { r.splitsTenants = true }
 
 // EditCatalog changes the catalog of all shards without DDL, to what an earlier release has stored.
 func (r *Router) EditCatalog(ctx context.Context, change func(*catalog.Edit)) error {
@@ -249,9 +248,6 @@ func TrainFrom(rows int) (restore func()) {
 func (p *Placements) Drive(ctx context.Context, shadow types.OID) error {
 	return p.drive(ctx, shadow, func(int64) {})
 }
-
-// FollowProtocol is SetProtocol for a version that changes later.
-func (r *Router) FollowProtocol(current func() protocol.Version) { r.o.Protocol = current }
 
 // Partitioner returns what routes the searches of a table now.
 func (r *Router) Partitioner(rel *catalog.Relation) (*vectorpart.Partitioner, error) {

@@ -56,6 +56,8 @@ type Router struct {
 	balancer     *balancer
 	watched      watched
 
+	splitsTenants bool // tests set it, to compare relayed statements with those that the router computes
+
 	mu struct {
 		syncutil.Mutex
 		sessions map[*session.Info]*sessionState

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 const renumberProcedure = `CREATE PROCEDURE renumber(tenant int, INOUT changed int) LANGUAGE plpgsql AS $$
@@ -18,7 +16,7 @@ const renumberProcedure = `CREATE PROCEDURE renumber(tenant int, INOUT changed i
 	END $$`
 
 func TestCommandsTakeOneRoundTrip(t *testing.T) {
-	_, r, c := tenants(t, protocol.Newest)
+	_, r, c := tenants(t)
 	c.must(renumberProcedure)
 	c.must(`CREATE PROCEDURE twice(tenant int) LANGUAGE plpgsql AS $$
 		DECLARE n int := 0; BEGIN CALL renumber(tenant, n); CALL renumber(tenant, n); ASSERT n = 8; END $$`)
@@ -44,7 +42,7 @@ func TestRelayedCommandDrawsFromSequence(t *testing.T) {
 }
 
 func TestCommandsThatLeaveTheShardRunOnce(t *testing.T) {
-	w, _, c := tenants(t, protocol.Newest)
+	w, _, c := tenants(t)
 	stranger := strangerTo(w, c, 1)
 	for i, x := range []struct{ rest, want, rows string }{
 		{fmt.Sprintf("INSERT INTO history VALUES (%d)", stranger), "CALL", "2"},
@@ -66,7 +64,7 @@ func TestCommandsThatLeaveTheShardRunOnce(t *testing.T) {
 }
 
 func TestRelayedCommandHasTheClientsRole(t *testing.T) {
-	_, _, c := tenants(t, protocol.Newest)
+	_, _, c := tenants(t)
 	c.must(renumberProcedure)
 	c.must("SET ROLE app; SET app.org = 2")
 	c.gives("CALL renumber(2, 0)", "4\nCALL")
@@ -77,7 +75,7 @@ func TestRelayedCommandHasTheClientsRole(t *testing.T) {
 }
 
 func TestRelayedCommandReadsAtTheSnapshot(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	c.must(renumberProcedure)
 	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ; CALL renumber(2, 0)")
 	w.connect(r).must("INSERT INTO project VALUES (2, 9, 0)")
@@ -87,7 +85,7 @@ func TestRelayedCommandReadsAtTheSnapshot(t *testing.T) {
 
 // Outside a transaction block PostgreSQL's loop fetches one row at a time, and so skips those that it has changed since.
 func TestRelayedLoopKnowsTheClientsBlock(t *testing.T) {
-	_, r, c := tenants(t, protocol.Newest)
+	_, r, c := tenants(t)
 	c.must(`CREATE PROCEDURE visit(tenant int, INOUT visits int) LANGUAGE plpgsql AS $$
 		DECLARE p record;
 		BEGIN

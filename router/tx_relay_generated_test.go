@@ -6,8 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // tenantStatements generates statements over tenantSchema. Most of their parts keep to one tenant, and some do not.
@@ -133,8 +131,9 @@ func withoutMessage(out string) string {
 // TestRelayedAgreesWithSplit runs generated statements through a router that relays them, while their tenants move, and
 // through one that splits them.
 func TestRelayedAgreesWithSplit(t *testing.T) {
-	w, r, owner := tenants(t, protocol.Newest)
-	_, _, split := tenants(t, protocol.RelayedTenants-1)
+	w, r, owner := tenants(t)
+	other := newWorld(t, 3)
+	split := other.loadTenants(other.newSplittingRouter(1))
 	c, reader := w.connect(r), w.connect(w.newRouter(2))
 	g := &tenantStatements{Rand: rand.New(rand.NewPCG(1, 90))}
 	count, single, failed := 0, 0, 0

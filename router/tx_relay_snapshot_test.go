@@ -3,15 +3,13 @@ package router_test
 import (
 	"fmt"
 	"testing"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 const totalFunction = `CREATE FUNCTION total(tenant int) RETURNS bigint LANGUAGE plpgsql AS $$
 	BEGIN RETURN (SELECT sum(n) FROM project WHERE org = tenant); END $$`
 
 func TestRelayedRoutinesReadAtTheSnapshot(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	other := w.connect(r)
 	c.must(totalFunction)
 	c.must("CREATE TABLE seen (org int, total bigint) WITH (shard_key = 'org')")
@@ -31,7 +29,7 @@ func TestRelayedRoutinesReadAtTheSnapshot(t *testing.T) {
 
 // Each transaction's trigger reads what the other writes.
 func TestRelayedTriggersAreSerializable(t *testing.T) {
-	w, r, first := tenants(t, protocol.Newest)
+	w, r, first := tenants(t)
 	second := w.connect(r)
 	first.must(`CREATE FUNCTION last_one() RETURNS trigger LANGUAGE plpgsql AS $$
 		BEGIN IF NOT EXISTS (SELECT FROM note WHERE org = OLD.org AND id < 3) THEN RAISE 'the last'; END IF; RETURN NULL; END $$`)
@@ -46,7 +44,7 @@ func TestRelayedTriggersAreSerializable(t *testing.T) {
 }
 
 func TestSerializableReaderWithFunctionCommits(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	c.must(totalFunction)
 	c.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT total(2)")
 	w.connect(r).must("UPDATE project SET n = 9 WHERE org = 2")
@@ -54,7 +52,7 @@ func TestSerializableReaderWithFunctionCommits(t *testing.T) {
 }
 
 func TestWrongGuessDoesNotChooseTheScope(t *testing.T) {
-	w, _, c := tenants(t, protocol.Newest)
+	w, _, c := tenants(t)
 	stranger := strangerTo(w, c, 1)
 	c.must("SET helios.tx_scope = single; BEGIN ISOLATION LEVEL REPEATABLE READ")
 	c.gives(fmt.Sprintf("SELECT 'is', bump(1, %d)", stranger), "is|4\n")

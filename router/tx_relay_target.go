@@ -5,7 +5,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -17,14 +16,12 @@ type relayAimer struct {
 	clusterMap func() (*cluster.Map, error)
 	placer     func(*cluster.Map, *catalog.Relation) (*placement.Placer, error)
 	groupsOnly bool // the shards take no statement of a tenant
-	oldShards  bool // they may be of protocol 20, and take no relay.Command, nor relay.Request.Temporary
 }
 
 func (t *Tx) aimer() relayAimer {
 	r := t.r
-	oldShards := r.o.protocol() < protocol.RelayedTenants
-	groupsOnly := oldShards || r.o.OneShard != nil && r.o.OneShard()
-	return relayAimer{r.clusterMap, r.placer, groupsOnly, oldShards}
+	groupsOnly := r.splitsTenants || r.o.OneShard != nil && r.o.OneShard()
+	return relayAimer{r.clusterMap, r.placer, groupsOnly}
 }
 
 // aim chooses the unit whose shard gets a relayed statement. If its values lead to several shards, the router hands it
@@ -35,10 +32,6 @@ func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error
 		return err
 	}
 	switch {
-	case a.oldShards && c.IsCommand:
-		return c.HandBack("is not a query")
-	case a.oldShards && c.Request.Temporary != nil:
-		return c.HandBack("may use a temporary table")
 	case a.groupsOnly && c.Home == 0:
 		return c.HandBack("is not a group's")
 	case len(c.Routes) > 0:

@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/router"
 )
 
@@ -48,23 +47,27 @@ CREATE POLICY own ON note USING (org = (SELECT current_setting('app.org'))::bigi
 CREATE POLICY own ON task USING (org = tenant());
 ANALYZE`
 
-// tenants starts three shards with tenantSchema, and a router of a protocol version.
-func tenants(t *testing.T, version protocol.Version) (*world, *router.Router, *client) {
+// tenants starts three shards with tenantSchema, and a router.
+func tenants(t *testing.T) (*world, *router.Router, *client) {
 	w := newWorld(t, 3)
 	r := w.newRouter(1)
-	r.SetProtocol(version)
+	return w, r, w.loadTenants(r)
+}
+
+// loadTenants creates tenantSchema through a router, and returns the client that has done so.
+func (w *world) loadTenants(r *router.Router) *client {
 	c := w.connect(r)
 	for _, text := range strings.Split(strings.TrimSpace(tenantSchema), ";\n") {
 		c.must(text)
 	}
 	c.must("SELECT count(*) FROM task")
-	return w, r, c
+	return c
 }
 
 // newSplittingRouter returns a router that relays only the statements of groups, and computes the others itself.
 func (w *world) newSplittingRouter(incarnation uint32) *router.Router {
 	r := w.newRouter(incarnation)
-	r.SetProtocol(protocol.RelayedTenants - 1)
+	r.SplitTenants()
 	return r
 }
 
@@ -103,7 +106,7 @@ func strangerTo(w *world, c *client, org int) int {
 }
 
 func TestTenantStatementsTakeOneRoundTrip(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	for _, x := range []struct{ sql, want string }{
 		{"SELECT sum((SELECT count(*) FROM note n WHERE n.org = p.org AND n.project > p.id)) FROM project p WHERE org = 2", "12\n"},
 		{`SELECT sum(x.id), max(name) FROM project p, kind, LATERAL (SELECT id FROM note WHERE org = p.org ORDER BY id + p.id LIMIT 1) x
@@ -147,7 +150,7 @@ func TestTenantStatementsTakeOneRoundTrip(t *testing.T) {
 
 // On one shard, the tenants of the others have a count of 0.
 func TestRelayRaisesNoErrorForOtherTenants(t *testing.T) {
-	_, _, c := tenants(t, protocol.Newest)
+	_, _, c := tenants(t)
 	c.must("CREATE TABLE budget (org int PRIMARY KEY, amount int) WITH (strategy = 'reference')")
 	c.must("INSERT INTO budget SELECT o, 100 FROM generate_series(1, 6) o")
 	c.must("ANALYZE budget")
@@ -164,7 +167,7 @@ func TestRelayRaisesNoErrorForOtherTenants(t *testing.T) {
 }
 
 func TestFunctionFindsItsTenant(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	stranger := strangerTo(w, c, 1)
 	cost(t, r, "a wrong guess", 2, func() { c.gives(fmt.Sprintf("SELECT bump(1, %d)", stranger), "4\n") })
 	for org := 1; org <= 6; org++ {
@@ -182,8 +185,10 @@ func TestFunctionFindsItsTenant(t *testing.T) {
 	c.gives("SELECT sum(n) FROM note", "0\n")
 }
 
-func TestOldShardsGetNoTenantStatement(t *testing.T) {
-	_, _, c := tenants(t, protocol.RelayedTenants-1)
+// Other tests compare relayed statements with those of such a router, which therefore must not relay them too.
+func TestSplittingRouterRelaysOnlyGroups(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.loadTenants(w.newSplittingRouter(1))
 	for _, text := range []string{"UPDATE project SET n = 5 WHERE org = 2", "SELECT bump(1, 2)"} {
 		if plan := c.must("EXPLAIN ANALYZE " + text); strings.Contains(plan, "Relay") {
 			t.Errorf("%s is relayed:\n%s", text, plan)
@@ -195,7 +200,7 @@ func TestOldShardsGetNoTenantStatement(t *testing.T) {
 
 // The router cannot see what these triggers and functions will do.
 func TestShardHandsBackWhatLeavesTheTenant(t *testing.T) {
-	w, _, c := tenants(t, protocol.Newest)
+	w, _, c := tenants(t)
 	org := strangerTo(w, c, 1)
 	for _, form := range []string{"%s", "BEGIN; UPDATE note SET n = 0 WHERE org = " + strconv.Itoa(org) + "; %s; COMMIT"} {
 		c.must("DELETE FROM history")
@@ -217,7 +222,7 @@ func TestShardHandsBackWhatLeavesTheTenant(t *testing.T) {
 
 // A function has read its tenant's rows, and waits for a lock while they move.
 func TestTenantMovesDuringItsStatement(t *testing.T) {
-	w, r, c := tenants(t, protocol.Newest)
+	w, r, c := tenants(t)
 	slot := slotOfTenant(c, 2)
 	c.must(`CREATE FUNCTION twice(tenant int) RETURNS bigint LANGUAGE plpgsql AS $$
 		DECLARE first bigint := (SELECT count(*) FROM note WHERE org = tenant);

@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/syncutil"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -167,9 +166,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if s.mayPublish() {
 		s.steps = s.t.steps()
 	}
-	if s.r.o.protocol() >= protocol.CommandNumbers {
-		s.command = s.t.commands.begin(s.q, s.env, s.t.o.Alone)
-	}
+	s.command = s.t.commands.begin(s.q, s.env, s.t.o.Alone)
 	s.balance(ctx)
 	if d := s.directPlan(); d != nil {
 		if s.readsAnywhere() {

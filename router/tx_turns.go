@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
@@ -49,5 +48,5 @@ func (s *statement) holdsLocksBeside(l *link) bool {
 	if l.bound {
 		others--
 	}
-	return (others > 0 || s.t.s.advisory.holds.Load()) && s.r.o.protocol() >= protocol.FairTurns
+	return others > 0 || s.t.s.advisory.holds.Load()
 }

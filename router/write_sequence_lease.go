@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/types"
 )
@@ -22,9 +21,6 @@ func (l *blockLease) valid() bool { return time.Now().Before(l.expiry) }
 
 // renew takes a lease for a term, which may be 0, and reports whether the sequence has been set since the last one.
 func (l *blockLease) renew(ctx context.Context, r *Router, seq types.OID, term time.Duration) (set bool, err error) {
-	if r.o.protocol() < protocol.SequenceLeases {
-		return false, nil
-	}
 	asked, holder := time.Now(), strconv.FormatUint(uint64(r.o.Incarnation), 10)
 	epoch, err := r.querySequence(ctx, seq, shardproto.SequenceLease, holder, strconv.FormatInt(term.Milliseconds(), 10))
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -46,16 +45,14 @@ func (s *statement) writingSQL(rel *catalog.Relation) tableSQL {
 	return t
 }
 
-// sentGenerated returns the positions of the generated columns whose values may drift. Below
-// protocol.SentGenerated, they are only those for which a shard would certainly compute another value.
+// sentGenerated returns the positions of the generated columns whose values may drift.
 func (s *statement) sentGenerated(rel *catalog.Relation) (attrs []int) {
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
 		if c.Generated == 0 {
 			continue
 		}
-		cat := s.t.Catalog().In(rel.Database)
-		if cat.MayDrift(c) && (s.r.o.protocol() >= protocol.SentGenerated || cat.FollowsSession(c)) {
+		if s.t.Catalog().In(rel.Database).MayDrift(c) {
 			attrs = append(attrs, i)
 		}
 	}

@@ -118,7 +118,7 @@ func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() err
 	s := r.session
 	known := s.values.often()
 	c.Request = relay.Request{
-		Home: c.Home, PID: s.info.PID, TxnStart: env.Builtin.TxnStart.UnixMicro(), Now: env.Builtin.Now.UnixMicro(),
+		PID: s.info.PID, TxnStart: env.Builtin.TxnStart.UnixMicro(), Now: env.Builtin.Now.UnixMicro(),
 		ReadOnly: known.readOnly, Reads: c.Plan.ReadOnly, Fixed: known.isolation != ReadCommitted, Settings: r.settings(),
 		Gated: s.host.gates.Closed(1<<tablelock.AccessShare | 1<<tablelock.RowShare | 1<<tablelock.RowExclusive),
 	}

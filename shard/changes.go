@@ -42,7 +42,7 @@ func (h localHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (*catalog
 }
 
 func (h localHistory) Open(ctx context.Context, r history.Request) ([]history.Cursor, error) {
-	r.Common, r.RewriteEvents = true, true
+	r.Common = true
 	c, err := openCursor(ctx, h.e, r)
 	if err != nil {
 		return nil, err

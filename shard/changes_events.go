@@ -237,7 +237,7 @@ func (w *window) sendsEvents(head []byte) bool {
 		return false
 	}
 	rewritten, emptied := w.emptied[rel.OID]
-	if truncated := former && emptied && !rewritten; truncated || (former || rewritten) && !w.r.RewriteEvents {
+	if truncated := former && emptied && !rewritten; truncated {
 		return false
 	}
 	return w.includes(rel) && reportsUnit(w.owned, w.r.Common, rel, u.N)

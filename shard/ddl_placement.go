@@ -102,7 +102,6 @@ func writeShadow(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 }
 
 func (s *source) writeShadowRow(ctx context.Context, tb *table, row types.Row, remove bool) error {
-	row = s.e.storable(tb, row)
 	unit, err := s.place(ctx, tb, row)
 	if err != nil {
 		return err

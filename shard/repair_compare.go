@@ -63,8 +63,7 @@ func (s *Shard) Checkpoint(ctx context.Context) (Comparison, error) {
 	return Comparison{At: kept.state.At().LSN, s: s, kept: kept}, nil
 }
 
-// End has all nodes discard the state, unless another comparison shares it. It does so even if ctx has ended, and needs
-// protocol.Erasure.
+// End has all nodes discard the state, unless another comparison shares it. It does so even if ctx has ended.
 func (c Comparison) End(ctx context.Context) {
 	c.s.mu.Lock()
 	c.kept.comparisons--

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/session"
@@ -21,9 +20,6 @@ func reportQueued(c *conn, queued bool) {
 
 // turnWaits lists the sessions that wait for a turn, in the form in which routers learn of waits.
 func turnWaits(e *Engine) (waits []session.Lock) {
-	if e.o.protocol() < protocol.FairTurns {
-		return nil
-	}
 	e.held.Lock()
 	defer e.held.Unlock()
 	for info, c := range e.held.conns {

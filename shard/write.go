@@ -225,7 +225,6 @@ func (s *source) checkPrimaryKey(t *table, key []byte, row types.Row) error {
 
 // store writes a new row, whose key the caller has locked and checked, with its index entries.
 func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, row types.Row) error {
-	row = s.e.storable(t, row)
 	if err := s.storeEntries(ctx, t, unit, row, false); err != nil {
 		return err
 	}
@@ -484,7 +483,6 @@ func (s *source) replace(ctx context.Context, t *table, key []byte, old, row typ
 
 // replaceIn is replace for a new row whose unit is already known.
 func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byte, old, row types.Row) error {
-	row = s.e.storable(t, row)
 	next := tablecodec.RowKey(t.Rel, unit, row)
 	if err := s.events.changing(key, old, next); err != nil {
 		return err

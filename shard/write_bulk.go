@@ -43,7 +43,6 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 		if n.exists != nil && n.exists[i] {
 			return nil, s.duplicate([]byte(n.keys[i]), exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 		}
-		row = s.e.storable(t, row)
 		if err := s.storeEntries(ctx, t, n.units[i], row, s.t.o.Info.Login == RouterRole); err != nil {
 			return nil, err
 		}

@@ -5,41 +5,35 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/session"
 )
 
-// TestSpellingsWaitForTheUpgrade holds that no row has a spelling while a process of the previous release may read it.
-func TestSpellingsWaitForTheUpgrade(t *testing.T) {
-	version, shard := protocol.Oldest, openShard(t, vfs.NewMem())
-	e := NewEngine(shard, EngineOptions{Alone: true, Protocol: func() protocol.Version { return version }})
-	s := (&sqlShard{shard, t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})}).session()
+// TestSpellingsAreStored holds that every way to write a row keeps its spellings.
+func TestSpellingsAreStored(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).session()
 	s.run("CREATE EXTENSION cube; CREATE TYPE pair AS (r numrange, c char(2))")
 	s.run("CREATE TABLE t (id int PRIMARY KEY, b bpchar, r numrange[], c cube, p pair)")
-	const values = `'a ', '{"[1.50,2)"}', '(2),(1)', ROW('[1.0,2)', 'x')::pair`
-	write := func(want string) {
-		t.Helper()
-		s.run("DELETE FROM t; INSERT INTO t VALUES (0, " + values + "); INSERT INTO t VALUES (1)")
-		s.run("UPDATE t SET (b, r, c, p) = (" + values + ") WHERE id = 1")
-		s.run("INSERT INTO t SELECT i, " + values + " FROM generate_series(2, 500) i")
-		s.expect("SELECT DISTINCT concat_ws(';', b, r, c, p) FROM t", want)
-		s.run(`CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1);
-			ALTER TABLE added ADD b bpchar DEFAULT 'a ', ADD r numrange[] DEFAULT '{"[1.50,2)"}', ADD c cube DEFAULT '(2),(1)',
-				ADD p pair DEFAULT '("[1.0,2)",x)'`)
-		s.expect("SELECT concat_ws(';', b, r, c, p) FROM added", want)
-		s.run("DROP TABLE added")
-	}
-	viewed := func(want string) {
-		t.Helper()
-		s.run("CREATE OR REPLACE VIEW v AS SELECT coalesce((p).c, 'x') AS fits, coalesce((p).c, 'long') AS long, (p).c FROM t UNION SELECT 'y', 'y', 'y'")
-		s.expect("SELECT string_agg(atttypmod::text, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = 'v'::regclass AND attnum > 0", want)
-	}
-	viewed("6 -1 6")
-	write(`a;{"[1.5,2)"};(1),(2);("[1,2)","x ")`)
-	version = protocol.Spellings
-	viewed("-1 -1 -1")
-	write(`a ;{"[1.50,2)"};(2),(1);("[1.0,2)","x ")`)
+	const (
+		values = `'a ', '{"[1.50,2)"}', '(2),(1)', ROW('[1.0,2)', 'x')::pair`
+		want   = `a ;{"[1.50,2)"};(2),(1);("[1.0,2)","x ")`
+	)
+	s.run("INSERT INTO t VALUES (0, " + values + "); INSERT INTO t VALUES (1)")
+	s.run("UPDATE t SET (b, r, c, p) = (" + values + ") WHERE id = 1")
+	s.run("INSERT INTO t SELECT i, " + values + " FROM generate_series(2, 500) i")
+	s.expect("SELECT DISTINCT concat_ws(';', b, r, c, p) FROM t", want)
+	s.run(`CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1);
+		ALTER TABLE added ADD b bpchar DEFAULT 'a ', ADD r numrange[] DEFAULT '{"[1.50,2)"}', ADD c cube DEFAULT '(2),(1)',
+			ADD p pair DEFAULT '("[1.0,2)",x)'`)
+	s.expect("SELECT concat_ws(';', b, r, c, p) FROM added", want)
+}
+
+// TestReplacedViewLosesLengths replaces a view whose columns are character(n), as release 0.6.0 stored them for this query.
+func TestReplacedViewLosesLengths(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).session()
+	const modifiers = "SELECT string_agg(atttypmod::text, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = 'v'::regclass AND attnum > 0"
+	s.run("CREATE TABLE t (c char(2)); CREATE VIEW v AS SELECT c AS fits, c FROM t")
+	s.expect(modifiers, "6 6")
+	s.run("CREATE OR REPLACE VIEW v AS SELECT coalesce(c, 'x') AS fits, c FROM t UNION SELECT 'y', 'y'")
+	s.expect(modifiers, "-1 -1")
 }
 
 func TestRetypedArrayKeepsItsBlanks(t *testing.T) {

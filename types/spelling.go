@@ -73,35 +73,11 @@ func packedValue(oid OID, b []byte) Value {
 }
 
 // StoresSpelling reports whether a stored row can hold more of a value of the type than its key does: trailing blanks,
-// the scales of bounds, or the order of corners. Release 0.6.0 cannot read those.
+// the scales of bounds, or the order of corners.
 func StoresSpelling(t Type) bool {
 	oid := cmp.Or(ElemOf(t.OID), t.OID)
 	if c := CompositeOf(oid); c != nil {
 		return slices.ContainsFunc(c.Types, StoresSpelling)
 	}
 	return oid == BPCharOID && t.Mod < 4 || oid == CubeOID || hasNumericBounds(oid)
-}
-
-// WithoutSpelling returns an equal value of the type, which is stored without what StoresSpelling lists.
-func WithoutSpelling(t Type, v Value) Value {
-	if v.IsNull() || !StoresSpelling(t) {
-		return v
-	}
-	switch v.kind {
-	case KindArray:
-		a := *v.AsArray()
-		a.Elems = slices.Clone(a.Elems)
-		for i, e := range a.Elems {
-			a.Elems[i] = WithoutSpelling(Type{a.Elem, t.Mod}, e)
-		}
-		return ArrayValue(&a)
-	case KindRecord:
-		fields, fieldTypes := slices.Clone(v.AsRecord()), v.RecordTypes()
-		for i, f := range fields {
-			fields[i] = WithoutSpelling(fieldTypes[i], f)
-		}
-		return RecordNamed(fields, fieldTypes, v.RecordNames())
-	}
-	v.n = int64(len(v.AsBytes()))
-	return v
 }

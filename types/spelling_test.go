@@ -24,9 +24,9 @@ func TestSpellings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		plain := WithoutSpelling(typ, v)
-		if got := ToText(typ, plain); got != c.plain {
-			t.Errorf("%q without its spelling: got %q, want %q", c.spelled, got, c.plain)
+		plain, err := ParseText(typ, c.plain, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
 		if !bytes.Equal(AppendKey(nil, v, false, false), AppendKey(nil, plain, false, false)) || HashValue(v) != HashValue(plain) || !Equal(v, plain) {
 			t.Errorf("%q differs from %q", c.spelled, c.plain)

@@ -131,7 +131,7 @@ func (h cellLayout) ask(mass []float64, threshold, most float64) (asked []bool, 
 // shard, and always uses them with more than 16 shards. The copy drops the held-out queries that Learn has kept.
 //
 // Routes spread their work over the given shards by their weights, as far as the data permit. Without shards the result
-// has a stored form that release 0.6.0 reads.
+// has no weights.
 func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID, shards []Shard) *Coverage {
 	next := *c
 	if c.heldOut == nil {

@@ -10,7 +10,7 @@ import (
 func TestMaxProtocolByMode(t *testing.T) {
 	cmd := new(cobra.Command)
 	cmd.Flags().Int("max-protocol", 0, "")
-	if err := cmd.ParseFlags([]string{"--max-protocol=20"}); err != nil {
+	if err := cmd.ParseFlags([]string{"--max-protocol=21"}); err != nil {
 		t.Fatal(err)
 	}
 	for mode, accepted := range map[string]bool{"standalone": true, "multi-primary": true, "primary": true, "observer": false} {

@@ -140,12 +140,10 @@ func warnOfRepairs(ctx context.Context, conn *pgx.Conn, out io.Writer) {
 	defer cancel()
 	rows, _ := conn.Query(ctx, `SELECT CASE state WHEN 'restoring' THEN format('shard %s is being restored, and serves nothing', shard)
 		ELSE format('shard %s has lost commits, and its repair is not complete', shard) || coalesce(': ' || error, '') END FROM helios.repairs
-		UNION ALL SELECT format('a repair has left conflicts (%s): see helios.repair_conflicts', count(*)) FROM helios.repair_conflicts HAVING count(*) > 0`)
+		UNION ALL SELECT format('a repair has left conflicts (%s): see helios.repair_conflicts', count(*)) FROM helios.repair_conflicts HAVING count(*) > 0
+		UNION ALL SELECT format('repairs have left findings (%s): see helios.repair_findings, and helios repair --acknowledge', count(*))
+		FROM helios.repair_findings HAVING count(*) > 0`)
 	warnings, _ := pgx.CollectRows(rows, pgx.RowTo[string]) // warnOfStore reports a silent control store
-	var stored int
-	if conn.QueryRow(ctx, "SELECT count(*) FROM helios.repair_findings").Scan(&stored) == nil && stored > 0 { // older routers lack the view
-		warnings = append(warnings, fmt.Sprintf("repairs have left findings (%d): see helios.repair_findings, and helios repair --acknowledge", stored))
-	}
 	for _, text := range warnings {
 		fmt.Fprintln(out, "warning:", text)
 	}

@@ -54,7 +54,8 @@ type Request struct {
 	// The Source sets these.
 	Ownership uint64 `json:"ownership,omitempty"` // version of the cluster map; 0 for a sole shard
 	Common    bool   `json:"common,omitempty"`    // also send what every shard has
-	// RewriteEvents asks also for the events of tables that their commit has rewritten, or given other storage.
+	// RewriteEvents is ignored here. Without it, a shard of release 0.7.0 omits the events of tables that their commit has
+	// rewritten, or given other storage.
 	RewriteEvents bool `json:"rewriteEvents,omitempty"`
 }
 

@@ -22,8 +22,7 @@ import (
 // path is the only route of a region's port. Its number is the version of the messages.
 const path = "/helios/region/1"
 
-// accessHeader marks a request whose sender can read snapshotHeader.Access. Release 0.6.0 refuses unknown fields in
-// requests and replies.
+// accessHeader is sent with each request. Without it, a region of release 0.7.0 omits snapshotHeader.Access.
 const accessHeader = "Helios-Reads-Access"
 
 // op is what a request asks for.
@@ -103,7 +102,7 @@ func (a *Agent) serveRequest(w http.ResponseWriter, post *http.Request) {
 	err := d.Decode(&r)
 	if err == nil {
 		last, err = a.handle(post.Context(), r, func(part snapshotPart) error {
-			return out.Encode(reply{Part: part.readableBy(post.Header)})
+			return out.Encode(reply{Part: &part})
 		})
 	}
 	if err != nil {
@@ -111,15 +110,6 @@ func (a *Agent) serveRequest(w http.ResponseWriter, post *http.Request) {
 		last = reply{Failure: &failure{e.Code, e.Message, e.Detail, e.Hint}}
 	}
 	_ = out.Encode(last) // the peer notices a missing reply
-}
-
-// readableBy returns the part without what the sender of a request cannot read.
-func (p snapshotPart) readableBy(sender http.Header) *snapshotPart {
-	if p.Header != nil && sender.Get(accessHeader) == "" {
-		h := *p.Header
-		h.Access, p.Header = nil, &h
-	}
-	return &p
 }
 
 // handle carries out a request, and then reads the reply in one snapshot.

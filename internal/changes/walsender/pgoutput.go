@@ -74,21 +74,11 @@ func newPgoutput(out output, options []option) (plugin, error) {
 		return nil, types.Errorf("22023", "pgoutput needs the options proto_version and publication_names")
 	}
 	for _, name := range p.publications {
-		publication, ok := out.newest.Publication(name)
-		if !ok {
+		if _, ok := out.newest.Publication(name); !ok {
 			return nil, types.Errorf("42704", "publication %q does not exist", name)
-		}
-		if p.messages && isPipeline(out.slot, publication) {
-			p.definitions = true
 		}
 	}
 	return p, nil
-}
-
-// isPipeline reports whether a slot and a publication are the pair that a pipeline creates. A pipeline of release 0.6.0
-// asks for definitions by the option "messages", and would take any role's message for one.
-func isPipeline(slot string, p catalog.Publication) bool {
-	return p.Name == slot && strings.HasPrefix(slot, "helios_") && p.Follow != ""
 }
 
 // splitNames parses a list of identifiers with commas between them.

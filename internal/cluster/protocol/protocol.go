@@ -20,62 +20,14 @@ type Version int
 // Each feature of this release that the previous one cannot read has a constant of its own, equal to Newest.
 // The next release deletes them with their checks.
 const (
-	// FixedConstants stores the dates, times and intervals of a definition as its session has read them.
-	FixedConstants Version = 21
-
-	// FixedRounding adds the field fixedRounding of an index.
-	FixedRounding Version = 21
-
-	// Spellings stores the blanks of a bpchar without a length, the scales of a range's bounds and the order of a cube's corners.
-	Spellings Version = 21
-
-	// SentGenerated has routers send the values of all generated columns that use a user's function or text search configuration.
-	SentGenerated Version = 21
-
-	// ExactOwned has DROP OWNED revoke only what REVOKE would, and REASSIGN OWNED include enums, ranges and domains.
-	ExactOwned Version = 21
-
-	// ExtensionCascades has the drop of a schema cascade to what uses its extensions.
-	ExtensionCascades Version = 21
-
-	// ViewDomains gives the columns that LIKE copies from a view their domains.
-	ViewDomains Version = 21
-
-	// ValidatedViews has ALTER DOMAIN check the rows of materialized views.
-	ValidatedViews Version = 21
-
-	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
-	FairTurns Version = 21
-
-	// RelayedTenants lets a router relay statements that use more than one group, such as those of a tenant.
-	RelayedTenants Version = 21
-
-	// Erasure adds helios.erase, by which VACUUM FULL reaches every node.
-	Erasure Version = 21
-
-	// RewriteEvents adds the field rewriteEvents of a request for a window.
-	RewriteEvents Version = 21
-
-	// NumberedKeys numbers the rows of a joint step that changes primary keys, which the reader orders by their unique values.
-	NumberedKeys Version = 21
-
-	// ShardWeights adds version 8 of a table's coverage, which has a routing weight for each shard.
-	ShardWeights Version = 21
-
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
-	Oldest Version = 20
+	Oldest Version = 21
 	// Newest is the highest version that this build supports.
-	Newest Version = 21
-
-	// SequenceLeases adds helios.sequence_lease, by which setval reaches the blocks of other routers.
-	SequenceLeases Version = 21
-
-	// CommandNumbers adds the keys C and A of the statement context.
-	CommandNumbers Version = 21
+	Newest Version = 22
 )
 
 // OldestRelease is the release whose version is Oldest.
-const OldestRelease = "0.6.0"
+const OldestRelease = "0.7.0"
 
 // unannounced stands for the version of a node that has only registered, or is of release 0.1.0.
 const unannounced Version = 1

@@ -43,8 +43,8 @@ const ReportParameter = "helios.relayed"
 
 // Request is what a shard needs of the client's session.
 type Request struct {
-	ID       uint64    `json:"id"`   // the Report repeats it
-	Home     types.OID `json:"home"` // Statement.Home, which only a shard of protocol 20 checks
+	ID       uint64    `json:"id"`             // the Report repeats it
+	Home     types.OID `json:"home,omitempty"` // ignored; routers of release 0.7.0 send it
 	PID      uint32    `json:"pid"`
 	TxnStart int64     `json:"txn"` // microseconds since 1970, like Now
 	Now      int64     `json:"now"`

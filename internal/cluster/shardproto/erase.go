@@ -5,7 +5,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Erase runs VACUUM FULL on one node. It takes an Erasure and returns an Erased, both as JSON, and needs protocol.Erasure.
+// Erase runs VACUUM FULL on one node. It takes an Erasure and returns an Erased, both as JSON.
 const Erase = "SELECT helios.erase($1)"
 
 // Erasure asks a node to remove the deleted rows of some tables from its files.

@@ -36,7 +36,6 @@ type Table struct {
 
 	referable       []int          // positions of the columns that a foreign key may reference
 	dropped         []int          // positions of the dropped columns
-	spelled         []int          // positions of the columns that pass types.StoresSpelling
 	layout          storage.Layout // of the summaries of its rows; 0 if they have none
 	summariesPlaced bool           // see placesSummaries
 }
@@ -135,8 +134,6 @@ func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Rela
 	for i, c := range rel.Columns {
 		if t.Types = append(t.Types, c.Type); c.Dropped {
 			t.dropped = append(t.dropped, i)
-		} else if types.StoresSpelling(c.Type) {
-			t.spelled = append(t.spelled, i)
 		}
 	}
 	t.layout = readerLayout(t.Types) // of the catalog's types, which are the same in all processes
@@ -203,20 +200,6 @@ func (t *Table) Encode(row types.Row) []byte {
 		}
 	}
 	return types.AppendRow(nil, t.Types, row)
-}
-
-// StoresSpellings reports whether a column passes types.StoresSpelling.
-func (t *Table) StoresSpellings() bool { return t.spelled != nil }
-
-// WithoutSpellings returns a copy of a row in which those columns have passed types.WithoutSpelling.
-func (t *Table) WithoutSpellings(row types.Row) types.Row {
-	row = slices.Clone(row)
-	for _, i := range t.spelled {
-		if i < len(row) {
-			row[i] = types.WithoutSpelling(t.Types[i], row[i])
-		}
-	}
-	return row
 }
 
 // Decode decodes the columns of a stored row that need marks, or all if need is nil. The row points

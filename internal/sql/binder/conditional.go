@@ -32,7 +32,6 @@ func (k *block) unify(list []ir.Expr, context string) ([]ir.Expr, types.Type, er
 	if err != nil {
 		return nil, typ, err
 	}
-	typ = formerLength(&k.b.env, typ, typs, list)
 	out := make([]ir.Expr, len(list))
 	for i, x := range list {
 		if out[i], err = k.implicit(x, typ); err != nil {

@@ -21,9 +21,6 @@ type Env struct {
 	Defines bool
 	// Describes reports that only the columns and meanings are wanted, so the plan is not optimized and cannot run.
 	Describes bool
-	// FormerLengths gives character(n) beside a literal the type that it has in release 0.6.0, whose shards store the
-	// same view during an upgrade.
-	FormerLengths bool
 	// Checked tells that a router has checked the rows of an INSERT or UPDATE: what their checks ask
 	// of the session and the moment is not asked again, where both are others.
 	Checked bool

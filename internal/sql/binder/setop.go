@@ -27,11 +27,9 @@ func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 	}
 	typs := make([]types.Type, len(lc))
 	for i := range lc {
-		both := []types.Type{lc[i].Type, rc[i].Type}
-		if typs[i], err = commonType(both, name); err != nil {
+		if typs[i], err = commonType([]types.Type{lc[i].Type, rc[i].Type}, name); err != nil {
 			return nil, err
 		}
-		typs[i] = formerLength(&k.b.env, typs[i], both, append(outputExprs(left, i), outputExprs(right, i)...))
 	}
 	if left, err = k.coerceOutput(left, typs, name); err != nil {
 		return nil, err

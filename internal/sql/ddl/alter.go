@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -349,15 +348,7 @@ func (b *builder) constant(col *catalog.Column) (text string, ok bool) {
 	if !ok || c.Value.IsNull() {
 		return "", ok
 	}
-	return sql.QuoteLiteral(storedText(b.env, col.Type, c.Value)), true
-}
-
-// storedText returns the text of a value for the catalog. All who apply a statement must store the same one.
-func storedText(env Env, t types.Type, v types.Value) string {
-	if !env.Reached(protocol.Spellings) {
-		v = types.WithoutSpelling(t, v)
-	}
-	return types.ToText(t, v)
+	return sql.QuoteLiteral(types.ToText(col.Type, c.Value)), true
 }
 
 func (b *builder) setDefault(col *catalog.Column, e sql.Expr) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -206,9 +205,7 @@ func (b *builder) like(name sql.Name, including []string) error {
 		return binder.Denied(from)
 	}
 	with := func(what string) bool { return slices.Contains(including, what) || slices.Contains(including, "all") }
-	if b.env.Reached(protocol.ViewDomains) {
-		from = binder.WithQueryDomains(from, b.bind())
-	}
+	from = binder.WithQueryDomains(from, b.bind())
 	for _, c := range from.Visible() {
 		if err := binder.RefuseDomainArray(b.cat(), c.Name, c.Domain); err != nil {
 			return err

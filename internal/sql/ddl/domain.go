@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -195,7 +194,7 @@ func byName(a, b catalog.Constraint) int { return cmp.Compare(a.Name, b.Name) }
 func (a *applier) renewDomain(d *catalog.Domain, rule Fill) error {
 	for r := range a.cat().Relations() {
 		var next *catalog.Relation
-		columns, derived := r.Columns, r.Materialized() && rule.Kind != "" && a.env.Reached(protocol.ValidatedViews)
+		columns, derived := r.Columns, r.Materialized() && rule.Kind != ""
 		if derived {
 			columns = binder.WithQueryDomains(r, a.bind()).Columns
 		}

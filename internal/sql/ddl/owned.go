@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -225,47 +224,6 @@ func relationsOf(cat *catalog.Catalog, owned func(types.OID) bool) []*catalog.Re
 	return out
 }
 
-// forgetGrants takes a role out of all access lists of objects that it does not own, as below protocol.ExactOwned.
-func (a *applier) forgetGrants(role types.OID) error {
-	for _, d := range a.cat().Databases() {
-		if next := *d; next.Owner != role && len(next.ACL) > 0 {
-			next.ACL = next.Access().Forgotten(role)
-			a.edit.PutDatabase(next)
-		}
-	}
-	for _, s := range a.cat().Schemas() {
-		if s.Owner != role && len(s.ACL) > 0 {
-			next := *s
-			next.ACL = s.Access().Forgotten(role)
-			a.edit.PutSchema(&next)
-		}
-	}
-	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) bool {
-		f.ACL = f.Access().Forgotten(role)
-		return f.Owner != role
-	})
-	var changed []*catalog.Relation
-	for r := range a.cat().Relations() {
-		if r.Virtual || r.Kind == catalog.KindIndex || r.Owner == role {
-			continue
-		}
-		next := r.Clone()
-		next.ACL = a.cat().Access(r).Forgotten(role)
-		for i := range next.Columns {
-			next.Columns[i].ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.Owner, ACL: r.Columns[i].ACL}.Forgotten(role)
-		}
-		if !next.Same(r) {
-			changed = append(changed, next)
-		}
-	}
-	for _, next := range changed {
-		if err := a.edit.ReplaceRelation(next); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // reassignOwned is REASSIGN OWNED BY: another role owns all that some roles own.
 func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	roles, err := a.ownedRoles(s.Roles, "reassign")
@@ -289,9 +247,7 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	}
 	searchDefiner{a}.reassign(owned, to.OID)
 	collationDefiner{a}.reassign(owned, to.OID)
-	if a.env.Reached(protocol.ExactOwned) {
-		giveTypes(a.edit, owned, to.OID)
-	}
+	giveTypes(a.edit, owned, to.OID)
 	for _, name := range publicationsOf(a.cat().Database(), owned) {
 		if err := a.givePublication(name, to.Name); err != nil {
 			return err

@@ -266,7 +266,7 @@ func (b *builder) rangePlacement(p catalog.Placement, key []int16, splitAt []str
 			return p, types.Errorf("22023", "values of helios.split_at must ascend: %q is not above %q", text, splitAt[i-1])
 		}
 		last = v
-		p.SplitAt = append(p.SplitAt, storedText(b.env, c.Type, v))
+		p.SplitAt = append(p.SplitAt, types.ToText(c.Type, v))
 	}
 	return p, nil
 }
@@ -295,7 +295,7 @@ func (b *builder) geoPlacement(p catalog.Placement, key []int16, o catalog.Place
 				return p, types.Errorf("22023", "helios.zones has the value %q in zones %q and %q", text, other, z.Name)
 			}
 			listed[key] = z.Name
-			next.Values = append(next.Values, storedText(b.env, c.Type, v))
+			next.Values = append(next.Values, types.ToText(c.Type, v))
 		}
 		p.Zones = append(p.Zones, next)
 	}

@@ -1,10 +1,8 @@
 package ddl
 
 import (
-	"maps"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -22,17 +20,9 @@ func (s storedValues) fixConstants(tree any, m *binder.Meanings) error {
 	if s.kept {
 		return nil
 	}
-	session := s.env.Bind.Builtin.WithLabels(s.cat())
-	fixed, err := depend.FixConstants(tree, m, session)
+	fixed, err := depend.FixConstants(tree, m, s.env.Bind.Builtin.WithLabels(s.cat()))
 	if err != nil {
 		return err
-	}
-	if !s.env.Reached(protocol.FixedConstants) { // some shards would store the strings as they are
-		if standard, _ := depend.FixConstants(tree, m, session.Standard()); !maps.Equal(fixed, standard) {
-			return types.Errorf("55000", "a constant that depends on the session needs protocol version %d", protocol.FixedConstants).
-				WithHint("Finish the upgrade, or write dates as YYYY-MM-DD and times with their offset.")
-		}
-		return nil
 	}
 	for lit, text := range fixed {
 		lit.Text = text
@@ -130,8 +120,7 @@ func (s storedValues) markRounding(table *catalog.Relation, x *catalog.Index) {
 	for _, k := range x.Keys {
 		all |= s.influences(table, k.Expr)
 	}
-	concerned := all&builtin.ByTextRules != 0 || s.rounding(table, x)&builtin.ByRelease != 0
-	x.FixedRounding = s.env.Reached(protocol.FixedRounding) && concerned
+	x.FixedRounding = all&builtin.ByTextRules != 0 || s.rounding(table, x)&builtin.ByRelease != 0
 }
 
 // checkExecute checks EXECUTE on the routines that the statement has shards run over existing rows, which they do without a role.

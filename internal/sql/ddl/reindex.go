@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -22,7 +21,7 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: key})
 		}
 		for _, x := range next.Indexes {
-			withDeclared := !s.Concurrently && a.env.Reached(protocol.FixedRounding) && only[next.Declared(x).OID] // sort keys go out of date too
+			withDeclared := !s.Concurrently && only[next.Declared(x).OID] // sort keys go out of date too
 			if only != nil && !only[x.OID] && !withDeclared {
 				continue
 			}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -51,17 +50,14 @@ func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 func checkExtensionUsers(cat *catalog.Catalog, env Env, users []depend.Edge) error {
 	const hint = "Keep it by ALTER EXTENSION ... SET SCHEMA, or drop it by DROP EXTENSION ... CASCADE."
 	for _, e := range users {
-		why := "It may be older than the extension."
 		r, ok := cat.ByOID(e.From.OID)
 		temporary := ok && r.Temp // its OID does not tell its age
 		if !temporary && !e.From.MayPrecede(e.To) {
-			if env.Reached(protocol.ExtensionCascades) {
-				continue
-			}
-			why = "The cluster's upgrade is not complete."
+			continue
 		}
 		user, extension := depend.Describe(cat, env.SearchPath, e.From), depend.Describe(cat, env.SearchPath, e.To)
-		return types.Errorf("0A000", "cannot drop the schema of %s, which %s uses", extension, user).WithDetail("%s", why).WithHint(hint)
+		return types.Errorf("0A000", "cannot drop the schema of %s, which %s uses", extension, user).
+			WithDetail("It may be older than the extension.").WithHint(hint)
 	}
 	return nil
 }

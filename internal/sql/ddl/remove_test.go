@@ -3,20 +3,19 @@ package ddl
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
-// try returns the catalog that one statement of a user would leave under a protocol version.
-func (s *session) try(user string, version protocol.Version, text string) (*catalog.Catalog, error) {
+// try returns the catalog that one statement of a user would leave.
+func (s *session) try(user, text string) (*catalog.Catalog, error) {
 	s.t.Helper()
 	parsed, err := sql.Parse(text)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	change, err := Apply(s.cat, parsed[0].Statement, Env{User: user, SearchPath: []string{"public"}, Protocol: version})
+	change, err := Apply(s.cat, parsed[0].Statement, Env{User: user, SearchPath: []string{"public"}})
 	if err != nil {
 		return nil, err
 	}
@@ -31,44 +30,39 @@ func TestDropSchemaOfExtension(t *testing.T) {
 	)
 	for _, c := range []struct {
 		definitions string
-		version     protocol.Version
 		refused     bool
 	}{
-		{table + extension, protocol.Newest, true},
-		{view + extension, protocol.Newest, true},
-		{extension + table + view, protocol.Newest, false},
-		{extension + table, protocol.Oldest, true},
-		{extension + "CREATE TABLE ext.t (e vector(2))", protocol.Oldest, false},
+		{table + extension, true},
+		{view + extension, true},
+		{extension + table + view, false},
+		{extension + table, false},
+		{extension + "CREATE TABLE ext.t (e vector(2))", false},
 	} {
 		s := newSession(t)
 		s.define("heliosdb", c.definitions)
-		_, err := s.try("helios", c.version, "DROP SCHEMA ext CASCADE")
+		_, err := s.try("helios", "DROP SCHEMA ext CASCADE")
 		if (err != nil) != c.refused || err != nil && types.CodeOf(err) != "0A000" {
-			t.Errorf("%s under version %d: got %v, want refused %t", c.definitions, c.version, err, c.refused)
+			t.Errorf("%s: got %v, want refused %t", c.definitions, err, c.refused)
 		}
 	}
 }
 
-// Shards of the previous release apply these statements too, so their effect changes only with the protocol.
-func TestOwnedDuringUpgrade(t *testing.T) {
+func TestOwnedGrantsAndTypes(t *testing.T) {
 	s := newSession(t)
 	s.define("heliosdb", `CREATE ROLE giver; CREATE ROLE taker; CREATE TABLE t (id int); GRANT SELECT ON t TO giver WITH GRANT OPTION;
 		CREATE TYPE mood AS ENUM ('calm'); ALTER TYPE mood OWNER TO giver`)
 	s.run("giver", "GRANT SELECT ON t TO taker")
-	for version, exact := range map[protocol.Version]bool{protocol.Oldest: false, protocol.Newest: true} {
-		cat, err := s.try("helios", version, "DROP OWNED BY taker")
-		if err != nil {
-			t.Fatal(err)
-		}
-		table, _ := cat.Relation("public", "t")
-		if got := cat.May(cat.RoleOID("taker"), cat.Access(table), "r"); got != exact {
-			t.Errorf("version %d: the third role's grant stays: got %t, want %t", version, got, exact)
-		}
-		if cat, err = s.try("helios", version, "REASSIGN OWNED BY giver TO taker"); err != nil {
-			t.Fatal(err)
-		}
-		if got := cat.Enums()[0].Owner == cat.RoleOID("taker"); got != exact {
-			t.Errorf("version %d: the type is reassigned: got %t, want %t", version, got, exact)
-		}
+	cat, err := s.try("helios", "DROP OWNED BY taker")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if table, _ := cat.Relation("public", "t"); !cat.May(cat.RoleOID("taker"), cat.Access(table), "r") {
+		t.Error("DROP OWNED has revoked the grant of a third role")
+	}
+	if cat, err = s.try("helios", "REASSIGN OWNED BY giver TO taker"); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := cat.Enums()[0].Owner, cat.RoleOID("taker"); got != want {
+		t.Errorf("after REASSIGN OWNED the type belongs to role %d, want %d", got, want)
 	}
 }

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -43,7 +42,7 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 	}
 	// With another type a call may mean another overload, so indexes and checks are computed again.
 	overloads := to.OID != col.Type.OID && callsWith(b.rel, col)
-	pads := types.ElemOf(to.OID) == types.BPCharOID && b.env.Reached(protocol.Spellings) // the elements gain their blanks
+	pads := types.ElemOf(to.OID) == types.BPCharOID // the elements gain their blanks
 	if free && SameStored(col.Type, to) && !overloads && !pads {
 		col.Type = to
 		return nil

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 )
@@ -17,9 +16,6 @@ type revoker struct {
 // revokeAll runs REVOKE ALL … CASCADE, as the statement's user, on each object of another owner whose access list names
 // the role. As in PostgreSQL, what other grantors have given stays, and keeps the role from being dropped.
 func (x revoker) revokeAll() (err error) {
-	if !x.env.Reached(protocol.ExactOwned) {
-		return x.forgetGrants(x.from.OID)
-	}
 	s := &sql.Grant{Revoke: true, Cascade: true, Grantees: []string{x.from.Name}}
 	for _, d := range x.cat().Databases() {
 		if err == nil && x.isListed(d.Access()) {

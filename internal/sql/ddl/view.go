@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -118,7 +117,7 @@ func viewOptions(edit *catalog.Edit, v *catalog.Relation, c *sql.AlterCmd) error
 // qualified and * written out, so that it means the same whatever comes later.
 func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 	env := a.bind()
-	env.Describes, env.FormerLengths = true, !a.env.Reached(protocol.Spellings)
+	env.Describes = true
 	q, err := plan.Bind(s.Query, env)
 	if err != nil {
 		return err

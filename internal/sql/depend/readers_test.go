@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -105,17 +104,6 @@ func TestEarlierConstantsAreReadInUTC(t *testing.T) {
 	limit := insert.Checks[len(insert.Checks)-1].Expr.(*ir.Call).Args[1].(*ir.Const)
 	if got, want := types.ToText(limit.Typ, limit.Value), "2020-01-01 00:00:00+00"; got != want {
 		t.Errorf("the check compares with %s, want %s", got, want)
-	}
-}
-
-func TestConstantsDuringAnUpgrade(t *testing.T) {
-	cat, create := plantest.Env(t, "").Catalog, plantest.Parse(t, "CREATE TABLE t (at timestamptz DEFAULT '2020-01-01')")
-	for zone, want := range map[*time.Location]bool{time.UTC: false, tokyo: true} {
-		bind := binder.Env{Builtin: &builtin.Context{Location: zone}}
-		_, err := ddl.Apply(cat, create, ddl.Env{User: "postgres", SearchPath: path, Protocol: protocol.Oldest, Bind: bind})
-		if refused := err != nil && types.CodeOf(err) == "55000"; refused != want || !want && err != nil {
-			t.Errorf("in %s: %v", zone, err)
-		}
 	}
 }
 
