@@ -136,16 +136,19 @@ func (g *versionGate) GetRequestMetadata(context.Context, ...string) (map[string
 // RequireTransportSecurity is asked by gRPC.
 func (*versionGate) RequireTransportSecurity() bool { return false }
 
+// parseVersion returns the version in the values of a header, or 0 if they have none.
+func parseVersion(values []string) protocol.Version {
+	for _, text := range values {
+		if n, err := strconv.Atoi(text); err == nil {
+			return protocol.Version(n)
+		}
+	}
+	return 0
+}
+
 // admitCaller refuses a gRPC call if either side is too old for the cluster.
 func (g *versionGate) admitCaller(ctx context.Context) error {
-	header := func(name string) protocol.Version {
-		for _, text := range metadata.ValueFromIncomingContext(ctx, name) {
-			if n, err := strconv.Atoi(text); err == nil {
-				return protocol.Version(n)
-			}
-		}
-		return 0
-	}
+	header := func(name string) protocol.Version { return parseVersion(metadata.ValueFromIncomingContext(ctx, name)) }
 	needed, caller := max(g.inForce(), header(clusterHeader)), header(supportedHeader)
 	if min(caller, g.supported) >= needed {
 		return nil

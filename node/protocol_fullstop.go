@@ -34,9 +34,9 @@ const olderProcessAnswer = 3 * time.Second
 type olderProcessError struct{ names []string }
 
 func (e *olderProcessError) Error() string {
-	return fmt.Sprintf("processes of a release before %s still run (%s), and nothing was changed: "+
-		"stop all processes of the cluster before you start this version, or upgrade them to %[1]s first",
-		protocol.OldestRelease, strings.Join(e.names, ", "))
+	return fmt.Sprintf("processes of a release before %s, or with --max-protocol below %d, still run (%s), and nothing was changed: "+
+		"stop all processes of the cluster before you start this version, or complete an upgrade to %[1]s first",
+		protocol.OldestRelease, protocol.Oldest, strings.Join(e.names, ", "))
 }
 
 // raise lifts the cluster's version to protocol.Oldest, which keeps all older processes out from then on. While
@@ -112,8 +112,8 @@ func (s fullStop) findOlder(ctx context.Context, announced protocol.Cluster) ([]
 	return names, nil
 }
 
-// isOlderNode reports whether a node answers without naming its version. Its announcement does not tell: an
-// upgraded node may have started before the control store.
+// isOlderNode reports whether a node answers with a version below protocol.Oldest, or with none, as up to release
+// 0.6.0. Its announcement does not tell: an upgraded node may have started before the control store.
 func (s fullStop) isOlderNode(ctx context.Context, clusterID string, n consensus.Node) bool {
 	conn, err := grpc.NewClient("passthrough:///"+n.Native, dialOptions(s.world)...)
 	if err != nil {
@@ -124,5 +124,5 @@ func (s fullStop) isOlderNode(ctx context.Context, clusterID string, n consensus
 	request := &rpc.NodeRequest{Fence: &rpc.Fence{Cluster: clusterID, Shard: uint32(n.Shard)}}
 	_, err = rpc.NewStatusClient(conn).Node(ctx, request, grpc.Header(&header))
 	answered := err == nil || status.Code(err) == codes.FailedPrecondition
-	return answered && len(header.Get(supportedHeader)) == 0
+	return answered && parseVersion(header.Get(supportedHeader)) < protocol.Oldest
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/consensus"
@@ -84,6 +86,16 @@ func TestOldNodeIsRefused(t *testing.T) {
 // release runs, and raises the version once none does.
 func TestFullStopUpgrade(t *testing.T) {
 	t.Parallel()
+	t.Run("0.5.0", func(t *testing.T) { testFullStop(t, 15, nil) })
+	t.Run("0.6.0", func(t *testing.T) { testFullStop(t, 20, nil) })
+	t.Run("held by --max-protocol", func(t *testing.T) {
+		testFullStop(t, protocol.Oldest-1, metadata.Pairs(supportedHeader, strconv.Itoa(int(protocol.Oldest-1))))
+	})
+}
+
+// testFullStop upgrades a cluster of a version, whose old node answers with a header.
+func testFullStop(t *testing.T, version protocol.Version, header metadata.MD) {
+	t.Parallel()
 	p := newPair(t)
 	upgraded := p.start("s1a", first)
 	listen := func() net.Listener {
@@ -95,7 +107,10 @@ func TestFullStopUpgrade(t *testing.T) {
 		return l
 	}
 	oldRouter, oldListener := listen(), listen()
-	oldNode := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+	oldNode := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, call grpc.ServerStream) error {
+		if err := call.SetHeader(header); err != nil {
+			return err
+		}
 		return status.Error(codes.FailedPrecondition, "upgrade the older one")
 	}))
 	go oldNode.Serve(oldListener) //nolint:errcheck // Stop ends it
@@ -103,11 +118,11 @@ func TestFullStopUpgrade(t *testing.T) {
 
 	store := consensus.NewFake().Client("s1b")
 	doc := consensus.At[protocol.Cluster](store, protocol.Key)
-	before := protocol.Cluster{Version: 15, Processes: map[string]protocol.Process{
-		oldRouter.Addr().String(): {Kind: protocol.Router, Protocol: 15, Renewed: time.Now().UTC()},
+	before := protocol.Cluster{Version: version, Processes: map[string]protocol.Process{
+		oldRouter.Addr().String(): {Kind: protocol.Router, Protocol: version, Renewed: time.Now().UTC()},
 	}}
 	for id, addr := range map[string]string{"s1a": upgraded.nativeAddr, "s1c": oldListener.Addr().String()} {
-		before.Processes[id] = protocol.Process{Kind: protocol.Node, Protocol: 15}
+		before.Processes[id] = protocol.Process{Kind: protocol.Node, Protocol: version}
 		if _, err := consensus.Register(t.Context(), store, consensus.Node{ID: id, Shard: 1, Native: addr}); err != nil {
 			t.Fatal(err)
 		}
