@@ -9,7 +9,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/session"
 )
 
 // TestRollbackOfDDL holds that ROLLBACK TO SAVEPOINT takes the transaction's own catalog back:
@@ -214,4 +216,12 @@ func (s *sqlShard) adopted(version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.adopted = version
+}
+
+// TestDefinitionOfOutdatedRouter: a router that has yet to learn of a full stop asks for rules that this shard lacks.
+func TestDefinitionOfOutdatedRouter(t *testing.T) {
+	s := openSQL(t, vfs.NewMem()).sessionOf(RouterRole)
+	const set = "SET " + session.ProtocolSetting + " = %d"
+	s.refused(fmt.Sprintf(set, protocol.Oldest-1), "55000")
+	s.run(fmt.Sprintf(set, protocol.Oldest))
 }

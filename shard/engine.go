@@ -391,6 +391,10 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 		if err != nil {
 			return true, types.Errorf("22023", "invalid value for parameter %q: %q", name, value)
 		}
+		if protocol.Version(version) < protocol.Oldest { // other shards would apply the definition in that version's way
+			return true, types.Errorf("55000", "the router has yet to learn that the cluster has left protocol version %d", version).
+				WithHint("Repeat the statement in a few seconds.")
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.mu.version = protocol.Version(version)
