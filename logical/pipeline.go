@@ -202,16 +202,9 @@ func (l *link) omitByName(ctx context.Context, publication string) error {
 		}
 	}
 	slices.Sort(names)
-	err := l.from.Transaction(ctx, func() error {
+	return l.from.Transaction(ctx, func() error {
 		return l.from.Run(ctx, "ALTER PUBLICATION "+sql.QuoteIdent(publication)+" SET (omit = "+sql.QuoteLiteral(pgclient.List(names))+")")
 	})
-	if !pgclient.HasCode(err, "42601", "55000") { // the server, or the cluster's protocol, is older
-		return err
-	}
-	if len(l.Columns.entries) > 0 {
-		l.Notice("the source may send excluded columns of new or renamed tables, which the pipeline discards: upgrade the source, and start the pipeline again")
-	}
-	return nil
 }
 
 // upgrade extends the exclusions without a table to all tables, which earlier versions did not.
