@@ -98,6 +98,7 @@ func populate(t *testing.T, d deployment) {
 			INSERT INTO changing SELECT i, i % 7 FROM generate_series(1, 300) i;
 			CALL helios.alter_placement('changing', $$shard_key = 'tenant'$$, wait => false, rows_per_second => 1);
 			CALL helios.placement_pause('changing')`, "-v", "ON_ERROR_STOP=1")
+		mustRun(t, "verify", "--url", url) // logs the beginning and the end of a comparison
 	}
 	psql(t, url, "BEGIN; CREATE INDEX abandoned ON bulk (lpad(id::text, 2000)); ROLLBACK", "-v", "ON_ERROR_STOP=1")
 	psql(t, url, `BEGIN;
