@@ -39,7 +39,8 @@ const mendTries = 3
 // globalFault describes how the global index of x differs from the table, or returns "".
 func (c TableChecks) globalFault(rel *catalog.Relation, x *catalog.Index) string {
 	found := c[rel.OID].Index(x.OID)
-	if faults := (&exec.IndexCheck{Keys: found.Keys, KeySum: found.KeySum}).Faults(c[x.Global]); len(faults) > 0 {
+	global := &exec.IndexCheck{Keys: found.Keys, KeySum: found.KeySum, KeySumToValues: found.KeySumToValues}
+	if faults := global.Faults(c[x.Global]); len(faults) > 0 {
 		return faults[0]
 	}
 	return ""
@@ -93,10 +94,6 @@ func (m *indexMender) mend(ctx context.Context, checks TableChecks) (err error) 
 	return nil
 }
 
-func hashOfEntry(keys *catalog.Relation, entry types.Row) uint64 {
-	return exec.SumRow(types.AppendRow(nil, columnTypes(keys), entry))
-}
-
 // dropStale deletes the index entries that no row accounts for, among those whose hashes inPass accepts.
 func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bool) error {
 	var began hlc.Timestamp
@@ -117,7 +114,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 			if err != nil {
 				return err
 			}
-			if hash := hashOfEntry(k.tableSQL.rel, entry); entry != nil && inPass(hash) {
+			if hash := exec.SumValues(entry); entry != nil && inPass(hash) {
 				wanted = append(wanted, hash)
 			}
 		}
@@ -130,7 +127,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 	return m.walk(ctx, m.index.Global, func(ctx context.Context, s *statement, k *globalIndex, entries []placed) error {
 		w := s.newBatch()
 		for _, e := range entries {
-			hash := hashOfEntry(k.tableSQL.rel, e.row)
+			hash := exec.SumValues(e.row)
 			if _, hasRow := slices.BinarySearch(wanted, hash); hasRow || !inPass(hash) || e.written > began {
 				continue
 			}

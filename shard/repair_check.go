@@ -186,12 +186,14 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if v.Value = whole; c.t.Rel.Hidden {
-			c.found.Sum += exec.SumRow(v.Value)
-		}
-		row, err := c.t.Decode(v.Value, nil)
+		row, err := c.t.Decode(whole, nil)
 		if err != nil {
 			return err
+		}
+		if c.t.Rel.Hidden && c.t.Rel.Transition == nil { // a global index, not a shadow table
+			stored := exec.SumRow(whole)
+			c.found.Sum += stored
+			c.found.SumToValues += exec.SumValues(row) - stored
 		}
 		if !c.t.Placer.Spread() {
 			c.found.Sum += exec.SumRow(c.t.Encode(row))
@@ -226,7 +228,9 @@ func (c *tableCheck) checkRow(unit uint32, row types.Row) error {
 		if entry != nil && !cluster.IsBorder(unit) {
 			x := c.found.Index(k.OID)
 			x.Keys++
-			x.KeySum += exec.SumRow(types.AppendRow(nil, k.types, entry))
+			stored := exec.SumRow(types.AppendRow(nil, k.types, entry))
+			x.KeySum += stored
+			x.KeySumToValues += exec.SumValues(entry) - stored
 		}
 	}
 	for _, x := range c.t.Indexes {

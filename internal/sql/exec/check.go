@@ -15,6 +15,9 @@ type TableCheck struct {
 	Indexes []IndexCheck // those with entries or a key table
 	Copies  *CopyCheck   // nil: none count, or nobody has asked
 
+	// SumToValues turns the Sum of a key table into that of SumValues. A shard of release 0.7.0 leaves it 0.
+	SumToValues uint64 `json:",omitempty"`
+
 	// Dangling counts the rows that refer to vectors which the store lacks, and FirstDangling is the key of one.
 	Dangling      int64  `json:",omitempty"`
 	FirstDangling string `json:",omitempty"`
@@ -56,8 +59,9 @@ type IndexCheck struct {
 	Stale   bool   // what searches go by is not what is stored
 
 	// What the index's key table should have.
-	Keys   int64
-	KeySum uint64
+	Keys           int64
+	KeySum         uint64
+	KeySumToValues uint64 `json:",omitempty"` // like TableCheck.SumToValues
 }
 
 // Faults words in which ways the index differs from its table. keys is what its key table has;
@@ -78,7 +82,7 @@ func (x *IndexCheck) Faults(keys *TableCheck) (out []string) {
 	case keys == nil || x.Filling:
 	case keys.Rows != x.Keys:
 		out = append(out, fmt.Sprintf("the global index has %d keys where the table has %d", keys.Rows, x.Keys))
-	case keys.Sum != x.KeySum:
+	case keys.Sum != x.KeySum && keys.Sum+keys.SumToValues != x.KeySum+x.KeySumToValues:
 		out = append(out, "the global index has different keys than the table")
 	}
 	return out
@@ -88,6 +92,7 @@ func (x *IndexCheck) Faults(keys *TableCheck) (out []string) {
 func (c *TableCheck) Add(o TableCheck) {
 	c.Rows += o.Rows
 	c.Sum += o.Sum
+	c.SumToValues += o.SumToValues
 	c.Dangling, c.FirstDangling = c.Dangling+o.Dangling, cmp.Or(c.FirstDangling, o.FirstDangling)
 	for _, x := range o.Indexes {
 		*c.Index(x.OID) = c.Index(x.OID).plus(x)
@@ -116,8 +121,13 @@ func (x IndexCheck) plus(o IndexCheck) IndexCheck {
 	x.Extra += o.Extra
 	x.Keys += o.Keys
 	x.KeySum += o.KeySum
+	x.KeySumToValues += o.KeySumToValues
 	return x
 }
 
 // SumRow is one row's part of a sum over rows in any order, by its stored form.
 func SumRow(stored []byte) uint64 { return types.HashValue(types.Bytes(stored)) }
+
+// SumValues is SumRow for the entry of a global index. Equal values have equal sums however they are stored, as with the
+// padding of character(n) or, by release 0.6.0, without it.
+func SumValues(entry types.Row) uint64 { return SumRow(KeyID(entry)) }
