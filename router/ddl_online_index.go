@@ -18,13 +18,24 @@ import (
 // FillIndex backfills an index on all shards in parallel while clients write, then its global index if it has
 // one, and marks it as valid. info may be nil.
 func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.OID) error {
-	m, err := r.clusterMap()
-	if err != nil {
-		return err
-	}
 	s := r.internal(0).s
 	if info != nil { // so that pg_locks shows the waits as the session's
 		s = r.session(info)
+	}
+	if err := fillShards(ctx, r, s, shardproto.FillIndex, index); err != nil {
+		return clientError(err)
+	}
+	if err := buildGlobalIndex(ctx, &Placements{r: r}, info, index); err != nil {
+		return clientError(err)
+	}
+	return clientError(r.retryTransient(ctx, func() error { return r.useIndex(ctx, s, index) }))
+}
+
+// fillShards runs fillShard on all shards in parallel.
+func fillShards(ctx context.Context, r *Router, s *sessionState, call string, index types.OID) error {
+	m, err := r.clusterMap()
+	if err != nil {
+		return err
 	}
 	filling, stop := context.WithCancel(ctx)
 	defer stop()
@@ -33,31 +44,25 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	var first error // the other shards' errors only follow from it
 	for _, id := range serving(m) {
 		all.Go(func() {
-			if err := r.fillShard(filling, &s.names, id, index); err != nil {
+			if err := r.fillShard(filling, &s.names, id, call, index); err != nil {
 				once.Do(func() { first = err })
 				stop()
 			}
 		})
 	}
 	all.Wait()
-	if first != nil {
-		return clientError(first)
-	}
-	if err := buildGlobalIndex(ctx, &Placements{r: r}, info, index); err != nil {
-		return clientError(err)
-	}
-	return clientError(r.retryTransient(ctx, func() error { return r.useIndex(ctx, s, index) }))
+	return first
 }
 
-// fillShard backfills an index on one shard, one batch for each request.
-func (r *Router) fillShard(ctx context.Context, names *lockNames, id cluster.ShardID, index types.OID) error {
+// fillShard backfills an index on one shard, one batch for each request of call.
+func (r *Router) fillShard(ctx context.Context, names *lockNames, id cluster.ShardID, call string, index types.OID) error {
 	var from []byte
 	for {
 		var next []byte
 		err := r.retryTransient(ctx, func() error {
 			return r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
 				defer names.addBackend(backend(id, c.PID()))()
-				rows, err := queryOn(ctx, c, remote.Statement{SQL: shardproto.FillIndex, Result: remote.Binary, Params: []remote.Param{
+				rows, err := queryOn(ctx, c, remote.Statement{SQL: call, Result: remote.Binary, Params: []remote.Param{
 					param(types.T(types.OIDOID), types.Int(int64(index))), param(types.T(types.ByteaOID), types.Bytes(append([]byte{}, from...))),
 				}})
 				if err == nil {

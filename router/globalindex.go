@@ -173,6 +173,12 @@ func (k *globalIndex) survives(set []int) bool {
 	return plain && k.index.Where == nil && !slices.ContainsFunc(slices.Concat(key, primary), func(num int16) bool { return slices.Contains(set, int(num)-1) })
 }
 
+// mayBeBackfilled reports whether the index may lack entries, which other transactions add for the rows that they lock.
+func (k *globalIndex) mayBeBackfilled() bool {
+	incomplete := k.index.Filling || k.index.GlobalFilling
+	return incomplete || k.index.GlobalDamaged || k.index.Outdated
+}
+
 // respelled reports whether two entries of equal keys store them differently, as 1.0 and 1.00. Checks compare
 // the stored form.
 func (k *globalIndex) respelled(before, after types.Row) bool {
@@ -212,7 +218,7 @@ func (k *globalIndex) addChange(w *writeBatch, x exec.Change, old, fresh placed,
 	}
 	if differs {
 		c.s, c.t, c.changes = w.s, k.tableSQL, append(c.changes, exec.Change{Old: before.row, New: after.row})
-		c.singly = k.index.Filling || k.index.GlobalFilling || k.index.GlobalDamaged // a shard locks an entry that it cannot see only when asked by key
+		c.singly = k.mayBeBackfilled() // a shard locks an entry that it cannot see only when asked by key
 		c.old, c.fresh = append(c.old, before.placed), append(c.fresh, after.placed)
 		c.moves, c.done = append(c.moves, false), append(c.done, false)
 	}

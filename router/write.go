@@ -376,6 +376,11 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, row
 	if err != nil {
 		return nil, err
 	}
+	if !env.Moved { // a rewrite fills new indexes
+		if err := reconcileNewRows(ctx, s, keys, at); err != nil {
+			return nil, err
+		}
+	}
 	pointWrite := s.q != nil && s.q.PointWrite() != nil && s.explain == "" && !env.Moved
 	writesOnlyRow := n.Rel.Placement.Shadow == 0 && len(keys) == 0
 	if pointWrite && writesOnlyRow && len(at[0].shards) == 1 {

@@ -165,7 +165,7 @@ func (c *changeBatch) planSingleRoundTrip(n ir.Node, returning []ir.Expr, watche
 	}
 	// A backfill writes the entry of a row that it has locked. So the old entry may be deleted only after the
 	// row is locked.
-	if slices.ContainsFunc(c.t.rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 && (x.Filling || x.GlobalFilling || x.GlobalDamaged) }) {
+	if slices.ContainsFunc(c.keys, (*globalIndex).mayBeBackfilled) {
 		return
 	}
 	c.sure = true

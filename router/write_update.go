@@ -86,7 +86,10 @@ func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, ch
 	for _, a := range set {
 		c.set = append(c.set, a.Attr)
 	}
-	return c, c.locate()
+	if err := c.locate(); err != nil {
+		return nil, err
+	}
+	return c, reconcileChanges(ctx, c)
 }
 
 // apply updates or deletes the rows on their shards, and reports which changes found their row. A row whose

@@ -198,6 +198,15 @@ func (s *statement) keyIDs(t tableSQL, keys []*globalIndex, p placed) ([]string,
 // arbiter global indexes, then the rows, then their other entries. It removes the entries of a row that turns
 // out to conflict.
 func (s *statement) insertDistinct(ctx context.Context, n *ir.Insert, t tableSQL, keys []*globalIndex, at []placed, todo []int, out []types.Row) error {
+	if slices.ContainsFunc(keys, isOutdated) {
+		proposed := make([]placed, len(todo))
+		for j, i := range todo {
+			proposed[j] = at[i]
+		}
+		if err := reconcileNewRows(ctx, s, keys, proposed); err != nil {
+			return err
+		}
+	}
 	entered := map[*globalIndex][]int{}
 	chosen := todo
 	var others []*globalIndex

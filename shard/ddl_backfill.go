@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -31,19 +32,23 @@ var fillPartRows = threshold.Of("shard.fillPartRows", 512, 4, 64)
 // errIndexDropped reports that an index was dropped during its backfill.
 var errIndexDropped = types.Errorf("42704", "the index was dropped while it was built")
 
-// backfillPart runs one part of an online backfill: it writes the index entries of the rows starting at key
-// from (nil for the first part). It returns the key at which to continue, or nil at the end, and 23505 if a
-// unique index has duplicates.
-func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (next []byte, err error) {
+// backfillStep does the work of a backfill for one key. free is false if another transaction holds a lock that it needs.
+type backfillStep func(ctx context.Context, key []byte) (free bool, err error)
+
+// backfillPass returns the prefix of the keys that a backfill visits and its step, which is nil if there is no work.
+type backfillPass func(ctx context.Context, s *source, tb *table, index types.OID) (prefix []byte, step backfillStep, err error)
+
+// backfillPart runs one part of a pass of an online backfill, starting at key from (nil for the first part). It
+// returns the key at which to continue, or nil at the end, and 23505 if a unique index has duplicates.
+func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte, pass backfillPass) (next []byte, err error) {
 	rel, err := t.e.awaitIndexedTable(ctx, index)
 	if err != nil {
 		return nil, err
 	}
 	progress := t.e.builds.begin(rel, index)
 	defer func() { t.e.builds.end(index, next != nil && err == nil) }()
-	prefix := tablecodec.TablePrefix(rel.StorageID())
 	if len(from) == 0 {
-		from = prefix
+		from = tablecodec.TablePrefix(rel.StorageID())
 		t.e.builds.setWait(index, writersWait{t.tx.ID, t.e.locks.Writers(string(tablecodec.TableLock(rel.StorageID()))), time.Now()})
 		if err := t.e.WaitWriters(ctx, rel.OID); err != nil {
 			return nil, err
@@ -62,9 +67,12 @@ func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (ne
 		return nil, err
 	}
 	defer s.r.close()
-	fill, err := s.backfillFunc(ctx, tb, index)
+	prefix, fill, err := pass(ctx, s, tb, index)
 	if err != nil || fill == nil {
 		return nil, err
+	}
+	if !bytes.HasPrefix(from, prefix) { // the pass begins, or the storage has been replaced
+		from = prefix
 	}
 	it := s.view().Summaries(storage.AnyLayout).Scan(from, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
@@ -81,21 +89,21 @@ func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (ne
 	return nil, it.Err()
 }
 
-// backfillFunc returns the function that backfills one row, into the local index or into the global unique
-// index. It returns nil if there is nothing to backfill.
-func (s *source) backfillFunc(ctx context.Context, tb *table, index types.OID) (func(context.Context, []byte) (bool, error), error) {
+// enterAllRows is the backfillPass that enters each row into the local index or into the global unique index.
+func enterAllRows(ctx context.Context, s *source, tb *table, index types.OID) ([]byte, backfillStep, error) {
+	rows := tablecodec.TablePrefix(tb.Rel.StorageID())
 	if x, ok := tb.Rel.IndexByOID(index); ok && x.GlobalFilling {
 		f, err := s.newGlobalBackfill(ctx, tb, x)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		return f.fill, nil
+		return rows, f.fill, nil
 	}
 	x := tb.Index(index)
 	if x == nil || x.IsVector() { // a vector index is built in the background
-		return nil, nil
+		return nil, nil, nil
 	}
-	return func(ctx context.Context, key []byte) (bool, error) { return s.backfillRow(ctx, tb, x, key) }, nil
+	return rows, func(ctx context.Context, key []byte) (bool, error) { return s.backfillRow(ctx, tb, x, key) }, nil
 }
 
 // tryLockRow takes a shared lock on a row without waiting, and returns its newest version, or nil if it is
@@ -193,7 +201,13 @@ func (t *Tx) setValid(ctx context.Context, index types.OID) error {
 
 // FillIndex backfills an index without blocking writers, and then marks it as complete.
 func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.OID) error {
-	part := func(f func(*Tx) error) error {
+	part := func(t *Tx, from []byte) ([]byte, error) { return t.backfillPart(ctx, index, from, enterAllRows) }
+	return runBackfill(ctx, e, info, part, func(t *Tx) error { return t.setValid(ctx, index) })
+}
+
+// runBackfill runs the parts of a backfill and then finish, each in a transaction of its own.
+func runBackfill(ctx context.Context, e *Engine, info *session.Info, part func(*Tx, []byte) ([]byte, error), finish func(*Tx) error) error {
+	commit := func(f func(*Tx) error) error {
 		tx, err := e.Begin(ctx, session.TxOptions{Info: info, Implicit: true})
 		if err != nil {
 			return err
@@ -206,8 +220,8 @@ func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.
 	var from []byte
 	for first := true; first || from != nil; first = false {
 		before := from
-		err := part(func(t *Tx) (err error) {
-			from, err = t.backfillPart(ctx, index, before)
+		err := commit(func(t *Tx) (err error) {
+			from, err = part(t, before)
 			return err
 		})
 		if err != nil {
@@ -217,7 +231,7 @@ func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.
 			return err
 		}
 	}
-	return sqlError(part(func(t *Tx) error { return t.setValid(ctx, index) }))
+	return sqlError(commit(finish))
 }
 
 // pauseIfBlocked sleeps briefly if a part of a backfill made no progress, to let the holder of its first row
@@ -257,7 +271,7 @@ func (e *Engine) indexFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			next, err := t.backfillPart(ctx, types.OID(a[0].AsInt()), a[1].AsBytes())
+			next, err := t.backfillPart(ctx, types.OID(a[0].AsInt()), a[1].AsBytes(), enterAllRows)
 			return types.Bytes(next), err
 		}),
 		function("spread_keys", types.VoidOID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {

@@ -42,6 +42,7 @@ type Engine struct {
 	lockers   atomic.Int64              // requests of routers for advisory locks that are in progress
 	leases    *liveness.Leases
 	latency   clientLatency
+	unindexed unindexedCache
 
 	held struct {
 		syncutil.Mutex

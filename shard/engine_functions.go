@@ -75,7 +75,7 @@ func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx conte
 // ownFunctions returns all internal functions that routers and other shards call. They are plain SQL
 // functions, so that an operator can call them too.
 func (e *Engine) ownFunctions() []*builtin.Func {
-	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.progressFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
+	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.progressFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), outdatedFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
 }
 
 // statementFunctions returns the SQL functions that accompany a router's statements: they set the statement

@@ -243,7 +243,9 @@ func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row ty
 		return err
 	}
 	for _, e := range entries {
-		if x := e.Index; load && e.Distinct() && x.Global != 0 && !x.Filling && !x.Deferrable {
+		x := e.Index
+		enforcedGlobally := x.Global != 0 && !x.Filling && !x.Outdated
+		if load && enforcedGlobally && e.Distinct() && !x.Deferrable {
 			err = s.lockValue(ctx, e)
 		} else {
 			err = s.checkUnique(ctx, t, e, row, nil)
@@ -283,7 +285,7 @@ func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry,
 	if err := s.lockValue(ctx, e); err != nil {
 		return nil, err
 	}
-	return s.findValueHolder(t, e, except, refusePrepared)
+	return findHolder(ctx, s, t, e, except, refusePrepared)
 }
 
 // refusePrepared is a storage.Resolver that returns 40001 for any intent. It is for reads under a unique value's

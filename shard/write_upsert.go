@@ -116,7 +116,7 @@ func (s *source) findConflict(ctx context.Context, t *table, o *ir.OnConflict, u
 		}
 		e.Key = nil // the entry of a row with the same primary key counts, too
 		other, err := s.findStableHolder(ctx, t, o, e.ValueLock(), func(resolve storage.Resolver) ([]byte, error) {
-			return s.findValueHolder(t, e, nil, resolve)
+			return findHolder(ctx, s, t, e, nil, resolve)
 		})
 		if err != nil {
 			return nil, err

@@ -20,6 +20,9 @@ type Version int
 // Each feature of this release that the previous one cannot read has a constant of its own, equal to Newest.
 // The next release deletes them with their checks.
 const (
+	// IndexRebuilds adds helios.rebuild_index, helios.mark_rebuilt and helios.may_have_keys, for outdated indexes.
+	IndexRebuilds Version = 22
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 21
 	// Newest is the highest version that this build supports.

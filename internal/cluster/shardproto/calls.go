@@ -75,6 +75,8 @@ const (
 	LockDefinitionAs      = "SELECT 1 / (helios.lock_definition($1) = $2)::pg_catalog.int4" // fails unless the reply is $2
 	SealDefinitions       = "SELECT helios.seal_definitions($1)"
 	FillIndex             = "SELECT helios.fill_index($1, $2)"
+	RebuildIndex          = "SELECT helios.rebuild_index($1, $2)"
+	MayHaveKeys           = "SELECT 1 WHERE helios.may_have_keys($1, $2)"
 	SampleTable           = "SELECT helios.sample_table($1, $2)"
 	SetStatistics         = "SELECT helios.set_statistics($1)"
 )
@@ -150,6 +152,9 @@ const (
 
 // CatalogAt returns the query for the catalog that a snapshot sees.
 func CatalogAt(at hlc.Timestamp) string { return fmt.Sprintf("SELECT helios.catalog_at(%d)", at) }
+
+// MarkRebuilt returns the call that ends the rebuild of an outdated index.
+func MarkRebuilt(index types.OID) string { return fmt.Sprintf("helios.mark_rebuilt(%d)", index) }
 
 // Strays returns the condition that a row, of a table with the alias t, belongs in another cell.
 // vector is the expression of the row's vector.

@@ -178,7 +178,7 @@ func TestCallText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := []string{CatalogAt(5), Strays(16384, "t.v")}
+	got := []string{CatalogAt(5), MarkRebuilt(16385), Strays(16384, "t.v")}
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {
 			if text, _ := strconv.Unquote(gotypes.ExprString(spec.Values[0])); strings.HasPrefix(text, "SELECT") {

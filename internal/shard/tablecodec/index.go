@@ -28,6 +28,8 @@ type Index struct {
 
 	Unbound bool // its expressions name a missing object, so it has no keys; see unboundIndex
 
+	Outdated bool // as in exec.Index; not set for a vector index
+
 	Sketcher *maxsim.Sketcher // of a MaxSim index, whose only key column is a sketch
 
 	// The remaining fields describe a vector index. Its entries have no key columns, and unlike

@@ -26,7 +26,7 @@ func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog
 	if err != nil {
 		return nil, err
 	}
-	out := &Index{Index: x, keys: c.Values, types: c.Types, where: c.Where}
+	out := &Index{Index: x, keys: c.Values, types: c.Types, where: c.Where, Outdated: c.Outdated}
 	for i, k := range x.Keys {
 		out.kinds = append(out.kinds, inverted.KindOf(x.Method, k.OpClass, c.Types[i].OID, x.Ranges))
 	}

@@ -122,7 +122,7 @@ func CompileUnique(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relat
 func (t *Table) addBTree(ctx context.Context, cat *catalog.Catalog, x *catalog.Index) error {
 	ix, err := exec.CompileIndex(ctx, t.Rel, x, IndexEnv(cat, t.Rel))
 	if err == nil {
-		t.Indexes = append(t.Indexes, &Index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where})
+		t.Indexes = append(t.Indexes, &Index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where, Outdated: ix.Outdated})
 	}
 	return err
 }

@@ -174,6 +174,18 @@ func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
 	return r, ok
 }
 
+// TableOfIndex finds an index and its table by the number of the index.
+func (c *Catalog) TableOfIndex(index types.OID) (table *Relation, x *Index, ok bool) {
+	entry, ok := c.ByOID(index)
+	if !ok {
+		return nil, nil, false
+	}
+	if table, ok = c.ByOID(entry.Parent); ok {
+		x, ok = table.IndexByOID(index)
+	}
+	return table, x, ok
+}
+
 // SystemID tells this cluster from all others. It is "" until the cluster's first backup.
 func (c *Catalog) SystemID() string { return c.systemID }
 

@@ -222,7 +222,7 @@ func (r *Relation) Keeps(other *Relation) bool {
 func (r *Relation) inUse() *Relation {
 	next := r.Clone()
 	for _, x := range next.Indexes {
-		x.Filling = false
+		x.Filling, x.FixedRounding = false, true
 	}
 	next.Transition, next.Placement.DroppedRanges = nil, nil
 	return next

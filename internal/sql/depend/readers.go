@@ -84,6 +84,8 @@ func (b *Bound) followsTextRules() bool {
 	return false
 }
 
+const rebuiltByItself = "Helios rebuilds it in the background once the upgrade is complete"
+
 // valueAdvice says what to do about an expression whose values are stored, or returns "" if it is sound.
 func (b *Bound) valueAdvice() string {
 	certain, suspected := ir.Influences(b.value)
@@ -102,11 +104,11 @@ func (b *Bound) valueAdvice() string {
 		case exact && rounding&builtin.ByProcessor != 0:
 			return "its values depend on the processor, so no query uses it; drop it, and index a generated column instead"
 		case exact && rounding != 0:
-			return "its values have the rounding of an earlier release, so no query uses it; run REINDEX without CONCURRENTLY"
+			return "its values have the rounding of an earlier release, so no query uses it; " + rebuiltByItself
 		case (certain|suspected)&ir.Outdated(x) != 0:
 			return "its entries follow an earlier release's padding of char(n), case under a collation, " +
 				"order of jsonb, hstore, cube or tsquery, " +
-				"paths in json, patterns or text of reals, so no query uses it; run REINDEX without CONCURRENTLY, or create it again"
+				"paths in json, patterns or text of reals, so no query uses it; " + rebuiltByItself
 		}
 	}
 	return ""

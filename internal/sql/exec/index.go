@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -18,6 +19,7 @@ type Index struct {
 	Values    []func(types.Row) (types.Value, error) // of the key columns
 	Types     []types.Type                           // of them
 	Where     func(types.Row) (bool, error)          // nil: every row has an entry
+	Outdated  bool                                   // it is complete, but an earlier release may have computed other entries
 	rest      []int                                  // positions of the primary key's columns that are not among its own
 	digestKey []byte                                 // of its key table; nil if that holds values
 }
@@ -43,12 +45,14 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 			return nil, err
 		}
 		out.Types, out.Values = append(out.Types, e.Type()), append(out.Values, f)
+		out.Outdated = out.Outdated || ir.Outdates(x, e, true)
 	}
 	if x.WhereExpr() != nil {
 		cond, err := binder.BindExpr(x.WhereExpr(), rel, types.T(types.BoolOID), env)
 		if err != nil {
 			return nil, err
 		}
+		out.Outdated = out.Outdated || ir.Outdates(x, cond, false)
 		if out.Where, err = CompileFilter(ctx, cond, &Env{Builtin: &builtin.Context{Labels: env.Catalog}}); err != nil {
 			return nil, err
 		}

@@ -200,3 +200,17 @@ func Outdated(x *catalog.Index) builtin.Influence {
 	}
 	return builtin.ByTextRules
 }
+
+// Outdates reports whether a key or the predicate of a complete index may have other values now than its entries reflect,
+// so that the index must be rebuilt.
+func Outdates(x *catalog.Index, e Expr, isKey bool) bool {
+	changed := Outdated(x)
+	if isKey && x.Method == "btree" {
+		changed |= Rounding(x) & builtin.ByRelease
+	}
+	if changed == 0 || x.Filling {
+		return false
+	}
+	certain, suspected := Influences(e)
+	return (certain|suspected)&changed != 0
+}
