@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/router"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -28,6 +29,7 @@ func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
 	if out, err = checkDefinitions(ctx, cat, f.router); err != nil {
 		return nil, err
 	}
+	out = append(out, checkOutdatedKeys(ctx, cat, f.host)...)
 	err = f.router.Check(ctx, func(rel *catalog.Relation, found router.TableChecks) {
 		out = append(out, checked(cat, rel, found)...)
 	})
@@ -52,7 +54,8 @@ func checkedFindings(found []repair.Finding) (out []admin.Checked) {
 // check compares the tables of this node's shard with their indexes, at its primary. What key
 // tables on other shards have is not known here.
 func (m *member) check(ctx context.Context) ([]admin.Checked, error) {
-	return checkShard(ctx, m.shard.Catalog(), m.engine, func(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
+	host := m.changes.branches.Host
+	return checkShard(ctx, m.shard.Catalog(), m.engine, host, func(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
 		text, err := m.forward.one(ctx, m.o.shard, fmt.Sprintf("SELECT helios.check_table(%d)", table))
 		if err != nil {
 			return nil, err
@@ -64,11 +67,13 @@ func (m *member) check(ctx context.Context) ([]admin.Checked, error) {
 
 // checkShard checks the definitions, and has the tables of one shard compared, one by one.
 func checkShard(
-	ctx context.Context, cat *catalog.Catalog, process pgcatalog.Node, check func(context.Context, types.OID) (*exec.TableCheck, error),
+	ctx context.Context, cat *catalog.Catalog, process pgcatalog.Node, host *session.Host,
+	check func(context.Context, types.OID) (*exec.TableCheck, error),
 ) (out []admin.Checked, err error) {
 	if out, err = checkDefinitions(ctx, cat, process); err != nil {
 		return nil, err
 	}
+	out = append(out, checkOutdatedKeys(ctx, cat, host)...)
 	for rel := range cat.Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
 			continue

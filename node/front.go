@@ -158,6 +158,7 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	f.changes.subscriber.join(o.store, o.id+"-"+name)
 	f.changes.subscriber.start(f.ctx, o.world, f.wire, &f.threads)
 	f.threads.Go(func() { f.serve(l) })
+	routerRebuilder(f).start(f.ctx, o.world, &f.threads)
 	f.threads.Go(f.keepNumber)
 	f.threads.Go(func() { repairHost{f}.repairer().Run(f.ctx) })
 	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, f.lockHolder(), jobTTL) })

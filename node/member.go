@@ -306,6 +306,7 @@ func (m *member) buildSQL() error {
 func (m *member) run(sqlListener, nativeListener net.Listener) {
 	m.running = true
 	startMemberSubscriber(m)
+	memberRebuilder(m).start(m.ctx, m.o.world, &m.threads)
 	m.threads.Go(func() {
 		if err := m.grpc.Serve(nativeListener); err != nil && m.ctx.Err() == nil {
 			m.fail(fmt.Errorf("replication port: %w", err))

@@ -123,6 +123,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	sessions.Notifications = startNotifications(ctx, shard.NewNotificationSource(engine), &s.threads)
 	sessions.Engine = func() (session.Engine, error) { return engine, nil }
 	host := s.changes.host(ctx, o.world, s.door, &s.threads, sessions)
+	standaloneRebuilder(o.world, engine, host).start(ctx, o.world, &s.threads)
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })
 	if err != nil {
 		return err
@@ -156,7 +157,7 @@ func (s *standalone) engine(w World, views *admin.NodeViews, debug diagnostician
 	procedures := &admin.Procedures{
 		Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
 		Check: func(ctx context.Context) ([]admin.Checked, error) {
-			return checkShard(ctx, s.shard.Catalog(), e, e.CheckTable)
+			return checkShard(ctx, s.shard.Catalog(), e, s.changes.branches.Host, e.CheckTable)
 		},
 	}
 	resources := resourceViews{world: w, name: views.ID}

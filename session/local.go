@@ -104,6 +104,11 @@ func (l *Local) AsOwner(rel *catalog.Relation, f func() error) error {
 	return l.s.restrictor.runForOwner(rel, f)
 }
 
+// ValidateKey checks a key or an exclusion constraint against all rows, in the open transaction.
+func (l *Local) ValidateKey(ctx context.Context, key catalog.ForeignRef) error {
+	return l.s.validateKeys(ctx, []catalog.ForeignRef{key})
+}
+
 // Attempt runs f under a savepoint, which it rolls back to if f fails.
 func (l *Local) Attempt(ctx context.Context, f func() error) error {
 	if err := l.Exec(ctx, "SAVEPOINT attempt"); err != nil {
