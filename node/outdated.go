@@ -163,9 +163,10 @@ func (r *indexRebuilder) rebuildDue(ctx context.Context) error {
 }
 
 // attempt rebuilds an index unless rows conflict in it. That search writes nothing, so it is cheap to repeat. If it fails
-// for another reason, the rebuild still finds duplicate keys.
+// for another reason, the rebuild still finds duplicate keys, but not rows that break an exclusion constraint.
 func (r *indexRebuilder) attempt(ctx context.Context, x outdatedIndex) error {
-	if err := findConflict(ctx, r.host, x); isConflict(err) {
+	err := findConflict(ctx, r.host, x)
+	if isConflict(err) || err != nil && x.Excludes != nil {
 		return err
 	}
 	local, err := r.host.OpenLocal(ctx, x.database.OID, "", rebuilderName)

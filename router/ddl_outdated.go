@@ -2,7 +2,9 @@ package router
 
 import (
 	"context"
+	"errors"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -12,6 +14,10 @@ import (
 // write, and puts the index into use. It returns 23505 if rows share a unique key, and is safe to repeat. The cluster
 // must have reached protocol.IndexRebuilds.
 func RebuildOutdated(ctx context.Context, r *Router, info *session.Info, index types.OID) error {
+	began, err := r.clusterMap()
+	if err != nil {
+		return clientError(err)
+	}
 	if err := fillShards(ctx, r, r.session(info), shardproto.RebuildIndex, index); err != nil {
 		return clientError(err)
 	}
@@ -35,5 +41,29 @@ func RebuildOutdated(ctx context.Context, r *Router, info *session.Info, index t
 			return m.first
 		}
 	}
-	return clientError(r.retryTransient(ctx, func() error { return r.internal(0).redefine(ctx, shardproto.MarkRebuilt(index)) }))
+	return clientError(r.retryTransient(ctx, func() error { return markRebuilt(ctx, r.internal(0), index, began) }))
+}
+
+// markRebuilt puts an index into use, unless a shard has had a new primary since the rebuild began, which may lack
+// some of its commits. It compares the terms while it holds a lock on each primary.
+func markRebuilt(ctx context.Context, tx *Tx, index types.OID, began *cluster.Map) error {
+	err := tx.onAll(ctx, shardproto.LockCatalog, true)
+	if err == nil {
+		err = requireSameTerms(began, tx.r.o.Map())
+	}
+	if err != nil {
+		return errors.Join(transientIfMoved(err), tx.Rollback(ctx))
+	}
+	return tx.redefine(ctx, shardproto.MarkRebuilt(index))
+}
+
+func requireSameTerms(began, now *cluster.Map) error {
+	for _, id := range serving(now) {
+		before, existed := began.Shard(id)
+		after, _ := now.Shard(id)
+		if !existed || before.Term != after.Term {
+			return types.Errorf("55000", "shard %d has a new primary, so the rebuild begins again", id)
+		}
+	}
+	return nil
 }

@@ -199,7 +199,10 @@ func (k *globalIndex) addChange(w *writeBatch, x exec.Change, old, fresh placed,
 	if err != nil {
 		return err
 	}
-	if before.row == nil || after.row == nil || before.id != after.id || k.respelled(before.row, after.row) {
+	rekeyed := before.row == nil || after.row == nil || before.id != after.id
+	// A probe of an outdated index asks each shard at its own time, so only an entry shows it a row that is moving.
+	needsEntry := k.index.Outdated && old.unit != fresh.unit
+	if rekeyed || needsEntry || k.respelled(before.row, after.row) {
 		if before.row != nil {
 			k.remove(w, before)
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -36,7 +37,7 @@ type doubtedKey struct {
 }
 
 // reconcileKeysMax bounds the keys of one search, so that its parameters fit into a statement.
-const reconcileKeysMax = 1024
+var reconcileKeysMax = threshold.Of("router.reconcileKeysMax", 1024, 2, 16)
 
 func isOutdated(k *globalIndex) bool { return k.index.Outdated }
 

@@ -134,3 +134,43 @@ func TestOutdatedGlobalIndexUnderContention(t *testing.T) {
 	w.sound(r)
 	c.gives("SELECT count(*), count(DISTINCT email) FROM users", "52|52")
 }
+
+// TestMovedRowGetsItsEntry holds the rule by which a probe of all shards cannot miss a row that moves between two of them.
+func TestMovedRowGetsItsEntry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	outdatedUsers(c, "")
+	c.must("UPDATE users SET id = 1000 WHERE id = 1")
+	var entries int64
+	err := r.Check(t.Context(), func(rel *catalog.Relation, found router.TableChecks) {
+		entries = found[rel.Indexes[0].Global].Rows
+	})
+	if err != nil || entries != 27 {
+		t.Errorf("got %d entries and %v, want the 26 outdated ones and that of the row", entries, err)
+	}
+	refusesEverywhere(c, "a")
+}
+
+// TestRepairAfterLostRebuild gives shards the catalog of a rebuild whose entries they lack.
+func TestRepairAfterLostRebuild(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	outdatedUsers(c, "DROP INDEX by_email; CREATE INDEX by_email ON users (canon(email))")
+	err := r.EditCatalog(t.Context(), func(edit *catalog.Edit) {
+		users, _ := r.Catalog().In(catalog.DatabaseOID).Relation("public", "users")
+		users = users.Clone()
+		users.Indexes[0].FixedRounding = true
+		if err := edit.ReplaceRelation(users); err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.sound(r)
+	c.gives("SET enable_seqscan = off; SELECT id FROM users WHERE canon(email) = 'b'", "2")
+}

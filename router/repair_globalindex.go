@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -94,6 +95,15 @@ func (m *indexMender) mend(ctx context.Context, checks TableChecks) (err error) 
 	return nil
 }
 
+// hashOf identifies an entry as the shards' checks do. Those of release 0.7.0 compare its stored form, so they are
+// content only once an entry that is spelled otherwise than its row has been written again.
+func (m *indexMender) hashOf(k *globalIndex, entry types.Row) uint64 {
+	if m.p.r.o.protocol() < protocol.ValueSums {
+		return exec.SumRow(types.AppendRow(nil, columnTypes(k.tableSQL.rel), entry))
+	}
+	return exec.SumValues(entry)
+}
+
 // dropStale deletes the index entries that no row accounts for, among those whose hashes inPass accepts.
 func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bool) error {
 	var began hlc.Timestamp
@@ -114,7 +124,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 			if err != nil {
 				return err
 			}
-			if hash := exec.SumValues(entry); entry != nil && inPass(hash) {
+			if hash := m.hashOf(k, entry); entry != nil && inPass(hash) {
 				wanted = append(wanted, hash)
 			}
 		}
@@ -127,7 +137,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 	return m.walk(ctx, m.index.Global, func(ctx context.Context, s *statement, k *globalIndex, entries []placed) error {
 		w := s.newBatch()
 		for _, e := range entries {
-			hash := exec.SumValues(e.row)
+			hash := m.hashOf(k, e.row)
 			if _, hasRow := slices.BinarySearch(wanted, hash); hasRow || !inPass(hash) || e.written > began {
 				continue
 			}

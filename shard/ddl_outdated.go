@@ -3,6 +3,7 @@ package shard
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -18,9 +19,10 @@ import (
 // and the second deletes those that no row has. No query reads the index meanwhile, and writers store only current
 // entries, so a rebuild that is interrupted can simply begin again.
 
-// rebuildWritersWait bounds the wait for a table's earlier writers, so that one forgotten transaction does not hold
-// up the indexes of other tables.
-const rebuildWritersWait = time.Minute
+// rebuildWait bounds each wait for other transactions, so that a forgotten one does not hold up the indexes of other tables.
+const rebuildWait = time.Minute
+
+var errOpenTransaction = types.Errorf("55P03", "an open transaction has written or locked rows of the table")
 
 // RebuildOutdated makes the entries of an outdated index current while others write, and puts the index into use. It
 // returns 23505 if rows share a unique key. The shard must be the whole cluster.
@@ -29,20 +31,17 @@ func RebuildOutdated(ctx context.Context, e *Engine, info *session.Info, index t
 	return runBackfill(ctx, e, info, part, func(t *Tx) error { return markRebuilt(ctx, t, index) })
 }
 
-// rebuildPart is Tx.backfillPart for an outdated index. from is the key of a row, or of an entry in the second pass.
+// rebuildPart is Tx.backfillPart for an outdated index. from is the key of a row, or of an entry in the second pass,
+// possibly as a blockedKey.
 func rebuildPart(ctx context.Context, t *Tx, index types.OID, from []byte) ([]byte, error) {
-	if len(from) == 0 {
-		rel, err := t.e.awaitIndexedTable(ctx, index)
-		if err != nil {
-			return nil, err
-		}
-		// A transaction that an earlier release has prepared can still commit outdated entries.
-		stillOpen := types.Errorf("55P03", "an open transaction has written table %q", rel.Name)
-		ctx, cancel := context.WithTimeoutCause(ctx, rebuildWritersWait, stillOpen)
-		defer cancel()
-		return []byte{tablecodec.RowTag}, t.e.WaitWriters(ctx, rel.OID)
+	if len(from) == 0 { // a transaction that an earlier release has prepared can still commit outdated entries
+		return []byte{tablecodec.RowTag}, awaitWriters(ctx, t.e, index)
 	}
-	ofRows := from[0] == tablecodec.RowTag
+	from, blockedSince := cutBlockedKey(from)
+	if time.Since(blockedSince) > rebuildWait {
+		return nil, errOpenTransaction
+	}
+	ofRows := bytes.HasPrefix(from, []byte{tablecodec.RowTag})
 	pass := func(_ context.Context, s *source, tb *table, _ types.OID) ([]byte, backfillStep, error) {
 		r := indexRebuild{s, tb, tb.Index(index)}
 		switch {
@@ -54,10 +53,40 @@ func rebuildPart(ctx context.Context, t *Tx, index types.OID, from []byte) ([]by
 		return tablecodec.IndexPrefix(r.x.StorageID()), r.deleteIfStale, nil
 	}
 	next, err := t.backfillPart(ctx, index, from, pass)
-	if ofRows && next == nil {
+	switch {
+	case ofRows && next == nil:
 		next = []byte{tablecodec.IndexTag}
+	case bytes.Equal(next, from):
+		next = blockedKey(from, blockedSince)
 	}
 	return next, err
+}
+
+func awaitWriters(ctx context.Context, e *Engine, index types.OID) error {
+	rel, err := e.awaitIndexedTable(ctx, index)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, rebuildWait, errOpenTransaction)
+	defer cancel()
+	return e.WaitWriters(ctx, rel.OID)
+}
+
+const blockedTag, blockedHeaderBytes = 'b', 9
+
+// blockedKey adds to a key since when another transaction's lock has kept the rebuild there. The caller passes it
+// back, so the shard needs no state between two parts.
+func blockedKey(key []byte, since time.Time) []byte {
+	header := binary.BigEndian.AppendUint64([]byte{blockedTag}, uint64(since.UnixMilli()))
+	return append(header, key...)
+}
+
+// cutBlockedKey undoes blockedKey. Any other key has not been blocked before now.
+func cutBlockedKey(from []byte) (key []byte, since time.Time) {
+	if from[0] != blockedTag || len(from) < blockedHeaderBytes {
+		return from, time.Now()
+	}
+	return from[blockedHeaderBytes:], time.UnixMilli(int64(binary.BigEndian.Uint64(from[1:])))
 }
 
 // indexRebuild has the steps of the two passes. They lock only the rows whose entries are wrong.
@@ -67,7 +96,7 @@ type indexRebuild struct {
 	x *tablecodec.Index
 }
 
-// addMissing writes the entries of a row unless it has them all.
+// addMissing writes the entries of a row unless it has them all, and its unique value alone.
 func (r indexRebuild) addMissing(ctx context.Context, key []byte) (free bool, err error) {
 	entries, err := r.entriesOf(key)
 	if err != nil {
@@ -78,11 +107,21 @@ func (r indexRebuild) addMissing(ctx context.Context, key []byte) (free bool, er
 		if err != nil {
 			return false, err
 		}
-		if !there || !bytes.Equal(value, e.Value) {
+		if !there || !bytes.Equal(value, e.Value) || r.mayBeShared(e) {
 			return r.s.backfillRow(ctx, r.t, r.x, key)
 		}
 	}
 	return true, nil
+}
+
+// mayBeShared reports whether another row may have an entry's unique value, as after a reshard, which computes entries
+// without a check. backfillRow decides under locks, and meets any error again.
+func (r indexRebuild) mayBeShared(e tablecodec.Entry) bool {
+	if !e.Distinct() {
+		return false
+	}
+	other, err := r.s.findValueHolder(r.t, e, nil, refusePrepared)
+	return other != nil || err != nil
 }
 
 // deleteIfStale deletes an entry unless the newest version of its row has it.

@@ -1,11 +1,14 @@
 package shard
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -143,4 +146,36 @@ func TestOutdatedInvertedAndVectorIndexes(t *testing.T) {
 	db.client.run("SET enable_seqscan = off")
 	db.client.expect("SELECT id FROM t WHERE canon(s) LIKE '%bcd50%'", "50")
 	db.client.expect("SELECT id FROM t WHERE canon(s) < 'a' ORDER BY e <-> '[50.1,0]' LIMIT 2", "51|49")
+}
+
+// TestRebuildGivesUpAtLockedRow has a transaction lock a row in the middle of a rebuild, and stay open.
+func TestRebuildGivesUpAtLockedRow(t *testing.T) {
+	db := openOutdated(t, outdatedUsers+currentRules)
+	x, _ := db.Catalog().In(catalog.DatabaseOID).Relation("public", "by_email")
+	part := func(from []byte) ([]byte, error) {
+		tx, err := db.engine.Begin(t.Context(), session.TxOptions{Info: db.session().Info(), Implicit: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		next, err := rebuildPart(t.Context(), tx.(*Tx), x.OID, from)
+		return next, errors.Join(err, tx.Commit(t.Context()))
+	}
+	db.client.run("BEGIN; SELECT FROM users WHERE id = 1 FOR UPDATE")
+	from := []byte{tablecodec.RowTag}
+	for parts := 0; from[0] != blockedTag; parts++ {
+		next, err := part(from)
+		if err != nil || parts > 1000 {
+			t.Fatalf("after %d parts: %v", parts, err)
+		}
+		from = next
+	}
+	if next, err := part(from); err != nil || !bytes.Equal(next, from) {
+		t.Errorf("got %x and %v, want to stay at %x", next, err, from)
+	}
+	key, since := cutBlockedKey(from)
+	if _, err := part(blockedKey(key, since.Add(-2*rebuildWait))); types.CodeOf(err) != "55P03" {
+		t.Errorf("got %v after a long wait, want 55P03", err)
+	}
+	db.client.run("COMMIT")
+	db.mustRebuild("by_email")
 }

@@ -69,7 +69,8 @@ func (c *catalogRepair) truncated(parent, rel *catalog.Relation) bool {
 func sharesStorage(branch *catalog.Branch, parent, rel *catalog.Relation) bool {
 	lacking := func(x *catalog.Index) bool {
 		base := catalog.StorageID(branch.Indexes[types.OID(x.StorageID())])
-		return !x.IsVector() && !slices.ContainsFunc(parent.StoredIndexes(), func(y *catalog.Index) bool { return y.StorageID() == base && !y.Filling })
+		serves := func(y *catalog.Index) bool { return y.StorageID() == base && hasEntriesOf(y, x) }
+		return !x.IsVector() && !slices.ContainsFunc(parent.StoredIndexes(), serves)
 	}
 	return rel.StorageID() == catalog.StorageID(rel.OID) && branch.Tables[rel.OID].BaseStorage() == parent.StorageID() &&
 		samePlace(parent, rel) && parent.Placement.Generation == rel.Placement.Generation && !slices.ContainsFunc(rel.StoredIndexes(), lacking)

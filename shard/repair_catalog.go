@@ -132,6 +132,16 @@ func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
 	return nil
 }
 
+// hasEntriesOf reports whether an index, as this shard stores it, has the entries that its new definition needs.
+func hasEntriesOf(stored, wanted *catalog.Index) bool {
+	return !stored.Filling && !lostRebuild(stored, wanted)
+}
+
+// lostRebuild reports whether an outdated index has been rebuilt in its storage by commits that this shard lacks.
+func lostRebuild(stored, wanted *catalog.Index) bool {
+	return wanted.FixedRounding && !stored.FixedRounding
+}
+
 // convertRows adapts a table's stored data to its new definition, by rewriting the rows or by building the new
 // indexes. It discards rows only for a lost TRUNCATE.
 func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relation) error {
@@ -208,7 +218,8 @@ func failsForRow(err error) bool {
 // rewrite omits.
 func (c *catalogRepair) clearNewIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
-		if x.Backfilled() && storedAs(old, x.Index) == nil {
+		was := storedAs(old, x.Index)
+		if x.Backfilled() && (was == nil || lostRebuild(was, x.Index)) {
 			if err := c.t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
 				return err
 			}
@@ -305,8 +316,14 @@ func (c *catalogRepair) noteDuplicates(to *table, x *tablecodec.Index, err error
 // reported, for an operator to decide.
 func (c *catalogRepair) buildIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
-		if was := storedAs(old, x.Index); !x.Backfilled() || was != nil && !was.Filling {
+		was := storedAs(old, x.Index)
+		if !x.Backfilled() || was != nil && hasEntriesOf(was, x.Index) {
 			continue
+		}
+		if was != nil && lostRebuild(was, x.Index) {
+			if err := c.t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
+				return err
+			}
 		}
 		progress := c.t.e.builds.begin(to.Rel, x.OID)
 		err := buildIndex(ctx, c.t, to, x, false, progress)

@@ -138,6 +138,11 @@ func (k outdatedKey) entryOf(key, value []byte) (e tablecodec.Entry, ok bool) {
 
 // mayHave reports whether a row on this shard may have the value that an entry's prefix encodes.
 func (k outdatedKey) mayHave(ctx context.Context, prefix []byte) (bool, error) {
+	// The table is read before the index, or a row that a rebuild enters in between would be found in neither.
+	unindexed, err := k.s.e.unindexed.of(k).mayHave(ctx, k, prefix)
+	if err != nil {
+		return false, err
+	}
 	metIntent := false
 	sn := k.s.e.store().Snapshot(k.s.e.store().Visible(), func(storage.Intent) (hlc.Timestamp, error) {
 		metIntent = true
@@ -150,10 +155,8 @@ func (k outdatedKey) mayHave(ctx context.Context, prefix []byte) (bool, error) {
 		return true, it.Err()
 	}
 	// The search refuses an unindexed row that is only prepared, which the router would not see.
-	if _, err := k.findUnindexed(ctx, tablecodec.Entry{Prefix: prefix}, nil, refusePrepared); err != nil {
-		return false, err
-	}
-	return k.s.e.unindexed.of(k).mayHave(ctx, k, prefix)
+	_, err = k.findUnindexed(ctx, tablecodec.Entry{Prefix: prefix}, nil, refusePrepared)
+	return unindexed, err
 }
 
 // mayHaveKeys implements helios.may_have_keys(index, values). It returns false if no row here has one of the encoded

@@ -23,6 +23,9 @@ const (
 	// IndexRebuilds adds helios.rebuild_index, helios.mark_rebuilt and helios.may_have_keys, for outdated indexes.
 	IndexRebuilds Version = 22
 
+	// ValueSums has all shards compare the entries of a global index by value, whatever their stored form.
+	ValueSums Version = 22
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 21
 	// Newest is the highest version that this build supports.
