@@ -16,12 +16,12 @@ import (
 func (s *Store) checkSpans(spans []intentSpan) {
 	for _, span := range spans {
 		intents := 0
-		s.eachPhysical(span.lo, span.hi, func(key, _ []byte) {
+		complete := s.eachPhysical(span.lo, span.hi, func(key, _ []byte) {
 			if intents++; !isIntentKey(key) {
 				panic(fmt.Sprintf("storage: a span of intents covers the key %x", key))
 			}
 		})
-		if intents != span.to-span.from {
+		if complete && intents != span.to-span.from {
 			panic(fmt.Sprintf("storage: a span of %d intents covers %d", span.to-span.from, intents))
 		}
 	}
@@ -37,7 +37,10 @@ func (s *Store) checkIntents(b *Batch) {
 		}
 		var stored []byte
 		at := appendIntent(prefixOf(spaceData, op.Key))
-		s.eachPhysical(at, appendTime(prefixOf(spaceData, op.Key), hlc.Max), func(_, value []byte) { stored = bytes.Clone(value) })
+		end := appendTime(prefixOf(spaceData, op.Key), hlc.Max)
+		if !s.eachPhysical(at, end, func(_, value []byte) { stored = bytes.Clone(value) }) {
+			continue
+		}
 		if listed, known := list.find(op.Key); known && !bytes.Equal(listed, stored) {
 			panic(fmt.Sprintf("storage: key %x has the intent %x, and the pending list says %x", op.Key, stored, listed))
 		}
@@ -51,14 +54,16 @@ func (s *Store) checkIntents(b *Batch) {
 	}
 }
 
-// eachPhysical calls f with the physical keys from lo to before hi. It gives up if the store cannot be read.
-func (s *Store) eachPhysical(lo, hi []byte, f func(key, value []byte)) {
+// eachPhysical calls f with the physical keys from lo to before hi. It returns false if the store cannot be read,
+// as with a damaged file, so that the keys prove nothing.
+func (s *Store) eachPhysical(lo, hi []byte, f func(key, value []byte)) (complete bool) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: lo, UpperBound: hi})
 	if err != nil {
-		return
+		return false
 	}
 	defer s.closeIter(it) //nolint:errcheck // the store's own reads report it
 	for ok := it.First(); ok; ok = it.Next() {
 		f(it.Key(), it.Value())
 	}
+	return it.Error() == nil
 }
