@@ -265,7 +265,15 @@ func lastValue(ctx context.Context, conn *pgx.Conn, text string) string {
 // TestTemporaryTablesBeyondTheirShare has several sessions whose tables each exceed the share of all.
 func TestTemporaryTablesBeyondTheirShare(t *testing.T) {
 	s := serveTight(t)
+	useTemporaryTables(t, s.connect()) // what a process builds at its first use does not count
 	conns, before := []*pgx.Conn{s.connect(), s.connect(), s.connect()}, liveHeap()
+	useTemporaryTables(t, conns...)
+	if grown := liveHeap() - before; grown > 2<<20 {
+		t.Errorf("the tables keep %d bytes", grown)
+	}
+}
+
+func useTemporaryTables(t *testing.T, conns ...*pgx.Conn) {
 	for _, x := range [][2]string{
 		{"CREATE TEMP TABLE scratch (id int PRIMARY KEY, body text); INSERT INTO scratch SELECT i, repeat('x', 1000) FROM generate_series(1, 4000) i", ""},
 		{"BEGIN; UPDATE scratch SET body = 'y' || body; ROLLBACK; DELETE FROM scratch WHERE id > 3000", ""},
@@ -276,9 +284,6 @@ func TestTemporaryTablesBeyondTheirShare(t *testing.T) {
 				t.Fatalf("%s: %s, want %s", x[0], got, x[1])
 			}
 		}
-	}
-	if grown := liveHeap() - before; grown > 2<<20 {
-		t.Errorf("the tables keep %d bytes", grown)
 	}
 }
 
@@ -337,6 +342,7 @@ func TestPlansOfRoutinesAreEvicted(t *testing.T) {
 		conns = append(conns, s.connect())
 		lastValue(t.Context(), conns[len(conns)-1], "SELECT 1")
 	}
+	lastValue(t.Context(), conns[0], "SELECT f(2)") // what a process builds at its first use does not count
 	before := liveHeap()
 	for range 2 {
 		for _, conn := range conns {
