@@ -60,6 +60,7 @@ const (
 func TestLargeArguments(t *testing.T) {
 	from, err := strconv.Atoi(os.Getenv(largeFromSetting))
 	if err != nil {
+		t.Log("sample", sample.Number(t))
 		callInChildren(t, hangingCall)
 		return
 	}

@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // A fixture is a folder below fixtures, named after the commit that wrote it. For a standalone
@@ -44,8 +42,7 @@ var deployments = map[string]func(t *testing.T, dir string) deployment{
 }
 
 // TestFixtures opens the data that earlier releases wrote. It must hold the same rows, take the
-// same writes and pass helios check, also after a further crash. Of the clusters that were written after
-// the first release, a run opens a third.
+// same writes and pass helios check, also after a further crash.
 func TestFixtures(t *testing.T) {
 	holdStoredPorts(t)
 	for kind, deploy := range deployments {
@@ -53,11 +50,8 @@ func TestFixtures(t *testing.T) {
 		if len(archives) == 0 {
 			t.Errorf("there is no %s fixture", kind)
 		}
-		for i, archive := range archives {
+		for _, archive := range archives {
 			commit := filepath.Base(filepath.Dir(archive))
-			if kind == "cluster" && commit != "b9ead5c" && !sample.Has(t, i, 3) {
-				continue
-			}
 			t.Run(commit+"/"+kind, func(t *testing.T) {
 				t.Parallel()
 				dir, want := t.TempDir(), t.TempDir()

@@ -116,9 +116,6 @@ func (h *pairs) one(port int, query string) (string, error) {
 // TestTutorial follows the tutorial of high availability from its first part to its last.
 // Proves S45, S47, S48, S49, S73, S74, S75, S76, S77, S78, S80, S81, S82, S83, S84, S85.
 func TestTutorial(t *testing.T) {
-	if os.Getenv("HELIOS_TUTORIAL") == "docker" {
-		t.Skip("it is followed in Docker (.ci/run)")
-	}
 	h := startPairs(t)
 	var printed strings.Builder
 	cmd := exec.Command("../../../deploy/ha_interactive_tutorial.sh", "--yes")
