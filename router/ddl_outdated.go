@@ -3,12 +3,18 @@ package router
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
+
+// rebuildWait bounds each wait for other transactions, so that a forgotten one does not hold up the indexes of other tables.
+const rebuildWait = time.Minute
+
+var errOpenTransaction = types.Errorf("55P03", "an open transaction holds a lock that the rebuild needs")
 
 // RebuildOutdated makes the entries of an outdated index current on all shards and in its global index, while clients
 // write, and puts the index into use. It returns 23505 if rows share a unique key, and is safe to repeat. The cluster
@@ -29,7 +35,7 @@ func RebuildOutdated(ctx context.Context, r *Router, info *session.Info, index t
 		return errIndexDropped()
 	}
 	if x.Gathered() && !x.FixedRounding { // no read relies on it, so it need not be marked as damaged
-		m := &indexMender{repairs: repairs{&Placements{r: r}}, rel: rel, index: x}
+		m := &indexMender{repairs: repairs{&Placements{r: r}}, rel: rel, index: x, stepTimeout: rebuildWait}
 		checks, err := m.check(ctx, rel)
 		if err == nil {
 			err = m.mend(ctx, checks)
@@ -47,7 +53,9 @@ func RebuildOutdated(ctx context.Context, r *Router, info *session.Info, index t
 // markRebuilt puts an index into use, unless a shard has had a new primary since the rebuild began, which may lack
 // some of its commits. It compares the terms while it holds a lock on each primary.
 func markRebuilt(ctx context.Context, tx *Tx, index types.OID, began *cluster.Map) error {
-	err := tx.onAll(ctx, shardproto.LockCatalog, true)
+	locking, cancel := context.WithTimeoutCause(ctx, rebuildWait, errOpenTransaction)
+	defer cancel()
+	err := tx.onAll(locking, shardproto.LockCatalog, true)
 	if err == nil {
 		err = requireSameTerms(began, tx.r.o.Map())
 	}

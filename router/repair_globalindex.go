@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
@@ -24,7 +25,10 @@ type indexMender struct {
 	repairs
 	rel   *catalog.Relation
 	index *catalog.Index
+	// stepTimeout bounds each batch of rows, which waits for their locks. 0 means no bound.
+	stepTimeout time.Duration
 
+	byValue    bool  // see hashOf; it must not change between the walks of a pass
 	duplicates int64 // rows whose key has the entry of another row
 	first      error // 23505 for one of them
 }
@@ -72,6 +76,7 @@ func (m *indexMender) mark(ctx context.Context, kind ddl.StepKind) error {
 }
 
 func (m *indexMender) mend(ctx context.Context, checks TableChecks) (err error) {
+	m.byValue = m.p.r.o.protocol() >= protocol.ValueSums
 	for range mendTries {
 		if checks.globalFault(m.rel, m.index) == "" {
 			return nil
@@ -98,7 +103,7 @@ func (m *indexMender) mend(ctx context.Context, checks TableChecks) (err error) 
 // hashOf identifies an entry as the shards' checks do. Those of release 0.7.0 compare its stored form, so they are
 // content only once an entry that is spelled otherwise than its row has been written again.
 func (m *indexMender) hashOf(k *globalIndex, entry types.Row) uint64 {
-	if m.p.r.o.protocol() < protocol.ValueSums {
+	if !m.byValue {
 		return exec.SumRow(types.AppendRow(nil, columnTypes(k.tableSQL.rel), entry))
 	}
 	return exec.SumValues(entry)
@@ -181,11 +186,20 @@ func (m *indexMender) walk(ctx context.Context, table types.OID, visit func(cont
 		return visit(ctx, s, k, rows)
 	}}
 	for !w.done {
-		if err := w.step(ctx, walkRows); err != nil {
+		if err := m.step(ctx, w); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (m *indexMender) step(ctx context.Context, w *walk) error {
+	if m.stepTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, m.stepTimeout, errOpenTransaction)
+		defer cancel()
+	}
+	return w.step(ctx, walkRows)
 }
 
 // rebuildGlobalIndex checks and repairs a complete global index for REINDEX CONCURRENTLY. It fails with 23505
