@@ -83,7 +83,7 @@ func (r *restorer) restoreDatabases(ctx context.Context, name, as string) error 
 		return err
 	}
 	for _, step := range []func(*databaseImport, context.Context, *session) error{
-		(*databaseImport).createLedger, (*databaseImport).load, (*databaseImport).open,
+		(*databaseImport).createLedger, (*databaseImport).loadAnyway, (*databaseImport).open,
 	} {
 		for _, d := range all {
 			if d.stage == closed && d.err == nil {
@@ -139,6 +139,31 @@ func (d *databaseImport) createLedger(ctx context.Context, c *session) error {
 		return err
 	}
 	return c.do(ctx, d.ledger.markWhole)
+}
+
+// loadAnyway is load that begins again without each outdated index that refuses a row. An import with another ID
+// empties the database.
+func (d *databaseImport) loadAnyway(ctx context.Context, c *session) error {
+	for before := d.result; ; d.result = before {
+		err := d.load(ctx, c)
+		notice, added := d.omitted.addViolated(d.state.cat.In(d.request.Objects.Database.OID), err)
+		if !added {
+			return err
+		}
+		d.remind("in database %q, %s", d.request.Database, notice)
+		d.omitted.removeFrom(d.request.Objects)
+		d.request.ID += "+"
+		d.ledger = newLedger(d.request.ID, d.state.plan())
+		begin := func(ctx context.Context, conn *pgx.Conn) error {
+			return beginAll(ctx, conn, []*databaseImport{d}, false)
+		}
+		if err := d.main.do(ctx, begin); err != nil {
+			return err
+		}
+		if err := d.createLedger(ctx, c); err != nil {
+			return err
+		}
+	}
 }
 
 // load copies the pieces that the database lacks, compares its tables, and sets its sequences.

@@ -50,9 +50,26 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 	if err != nil {
 		return err
 	}
-	if stages {
-		return staged.run(ctx, c)
+	for {
+		r.result.Tables, r.result.Rows = 0, 0
+		if stages {
+			err = staged.run(ctx, c)
+		} else {
+			err = r.loadTableAtOnce(ctx, c, database, target, rel)
+		}
+		notice, added := r.omitted.addViolated(r.state.cat.In(objects.Database.OID), err)
+		if !added {
+			staged.reportUnfinished(err)
+			return err
+		}
+		r.remind("%s", notice)
+		if err := c.do(ctx, staged.discard); err != nil {
+			return err
+		}
 	}
+}
+
+func (r *restorer) loadTableAtOnce(ctx context.Context, c *session, database, target string, rel *catalog.Relation) error {
 	attempts := 0
 	return c.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		r.result.Tables, r.result.Rows = 0, 0

@@ -19,6 +19,7 @@ type stagedTable struct {
 	target   string
 	rel      *catalog.Relation
 	ledger   ledger
+	begun    bool // the target has the table and its ledger
 }
 
 func newStagedTable(r *restorer, database, target string, rel *catalog.Relation) *stagedTable {
@@ -48,14 +49,24 @@ func (s *stagedTable) run(ctx context.Context, c *session) error {
 	if err := c.do(ctx, s.begin); err != nil {
 		return err
 	}
-	err := s.load(ctx, c)
-	if err == nil {
-		err = s.finish(ctx, c)
+	s.begun = true
+	if err := s.load(ctx, c); err != nil {
+		return err
 	}
-	if err != nil {
+	return s.finish(ctx, c)
+}
+
+// reportUnfinished says how to go on after run has returned an error.
+func (s *stagedTable) reportUnfinished(err error) {
+	if err != nil && s.begun {
 		s.notice("the restore is incomplete: run it again with --until %s to continue, or discard it by DROP SCHEMA %s CASCADE",
 			s.state.at.LSN(), s.ledger.schema)
 	}
+}
+
+// discard drops what run has loaded, if anything.
+func (s *stagedTable) discard(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "DROP SCHEMA IF EXISTS "+s.ledger.schema+" CASCADE")
 	return err
 }
 
