@@ -94,7 +94,8 @@ var regionSteps = []string{
 var otherSteps = []string{
 	"helios server", "helios router", "helios pipeline run", "helios region promote", "CALL helios.promote_region()",
 	"CALL helios.restore_shard()", "CALL helios.set_auto_placement()",
-	"job: repair", "job: automatic placement", "job: recall checks", "job: cell maintenance", "helios.reset_shard(",
+	"job: repair", "job: automatic placement", "job: recall checks", "job: cell maintenance", "job: index rebuilds",
+	"helios.reset_shard(",
 	"helios region add", "helios.add_region(", "helios region remove", "helios.remove_region(",
 	"helios.reshard(", "helios.rebalance(", "helios.drain_shard(",
 }

@@ -69,6 +69,7 @@ func TestTraps(t *testing.T) {
 		r.run(clusterSteps...)
 		r.leaveGroup()
 		r.checkRecall()
+		r.rebuildIndex()
 		r.pipeline()
 		r.subscribe()
 		r.restoreShard(c)
@@ -220,6 +221,16 @@ func (r *trapRun) leaveGroup() {
 	r.run("author: INSERT INTO grouped (id) SELECT generate_series(21, 300); ANALYZE grouped", "CALL helios.set_auto_placement('on', table_bytes => 1000)")
 	r.await(r.values["URL"], "EXISTS (SELECT FROM helios.placement_decisions WHERE table_name LIKE '%grouped' AND state = 'done')")
 	r.run("CALL helios.set_auto_placement('pause')")
+}
+
+// rebuildIndex outdates a unique index of the author's, and waits until Helios has rebuilt it.
+func (r *trapRun) rebuildIndex() {
+	const canon = "author: CREATE OR REPLACE FUNCTION canon(s text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT %s'"
+	r.run(fmt.Sprintf(canon, "upper(s)"), `author: CREATE TABLE outdated (id int PRIMARY KEY, n int, s text) WITH (helios.strategy = 'hash');
+		CREATE UNIQUE INDEX ON outdated (trap('rebuilt index', n), canon(s)); INSERT INTO outdated VALUES (1, 1, 'a'), (2, 2, 'b')`,
+		fmt.Sprintf(canon, `regexp_replace(s, ''\W'', '''', ''g'')`))
+	r.await(r.values["URL"], "bool_and(result = 'equal') FROM helios.check() WHERE table_name = 'public.outdated'")
+	r.run("author: DROP TABLE outdated; DROP FUNCTION canon")
 }
 
 // checkRecall has the monitor repeat searches that the author's code has made within a superuser's session.
