@@ -9,7 +9,10 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary quick-packages quick-cluster slow-packages clockless processes foreground background race race-whole race-sampled race-clockless race-changed compile-race compile-race-changed compile-bugs bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist summary quick quick-packages quick-cluster test test-long slow-packages thresholds found-seeds \
+        repeat e2e gate-e2e e2e-race acceptance seeds race race-slow coverage bugs test-pauses clients test-install test-alerts \
+        test-console test-compose test-tutorial test-regions test-containers test-chart test-helm durations lint lint-others arm64 \
+        format bench bounds ratio performance profile
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -40,15 +43,17 @@ dist: static
 
 # Builds do not depend on the checkout's path, so a fresh clone finds them in Go's cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
-# Which part of each long matrix runs: see internal/test/sample.
-export HELIOS_SAMPLE ?= $(shell .ci/sample)
+# The seeds, and the part of each long matrix: see internal/test/sample.
+export HELIOS_SAMPLE ?= $(shell cat .ci/sample)
 # The sample also seeds the property tests, so that a failure repeats. 0 picks a random seed.
 export RAPID_SEED ?= $(if $(HELIOS_LONG),0,1$(HELIOS_SAMPLE)000000)
+# Go's cache of results does not see RAPID_SEED, which a test program reads before its tests begin.
+UNCACHED := $(if $(filter 1$(shell cat .ci/sample)000000,$(RAPID_SEED)),,-count 1)
 # Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests. They use
 # version 15 if it is installed, and else the newest.
 PSQL := $(or $(wildcard /usr/lib/postgresql/15/bin/psql),$(lastword $(sort $(wildcard /usr/lib/postgresql/*/bin/psql))))
 export PATH := $(PSQL:%/psql=%:)$(PATH)
-TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
+TIMEOUT := $(if $(HELIOS_LONG),24h,25m)
 
 # Runs targets, and ends with their skipped, slowest and failed tests. A caller that has set
 # HELIOS_RESULTS collects the results in that directory, and runs "summary" itself.
@@ -59,122 +64,102 @@ reported = $(if $(HELIOS_RESULTS),$(SUBMAKE) $(1); status=$$?,\
 summary:
 	@$(GO) run ./internal/test/summary $(wildcard $(HELIOS_RESULTS)/*)
 
+# Chooses packages and tests by their measured durations. An empty answer stops make, which would else test nothing.
+SCHEDULE := $(GO) run ./internal/test/schedule
+schedule  = $(or $(shell GOFLAGS='$(GOFLAGS)' $(SCHEDULE) $(1)),$(error no answer from "$(SCHEDULE) $(1)"))
+
+# Measures the tests that have no duration, and again those that the pattern TESTS matches.
+durations: build-plain
+	HELIOS=$(CURDIR)/bin/helios GOGC=300 $(SCHEDULE) measure '$(TESTS)'
+
 # The first tests to run: they need only what the README lists, and compile nothing but this module.
 quick:
 	+@$(call reported,quick-packages quick-cluster); printf '%s\n' '' \
-	  'Left out: the linters, the end-to-end tests, the race detector, seeded bugs, client drivers,' \
-	  'and the slow packages, apart from the cluster of $(QUICK_CLUSTER):' \
-	  "$$(echo $(SLOW) | fold -s -w 96 | sed 's/^/  /')" '"make test" runs them all.'; exit $$status
+	  'Left out: the linters, the end-to-end tests, and the slow packages, apart from the cluster of $(QUICK_CLUSTER):' \
+	  "$$(echo $(call schedule,slow) | fold -s -w 96 | sed 's/^/  /')" '"make test" adds them.'; exit $$status
 
-# Each test, and a sample of each long matrix. What fails does not keep the rest from running.
+# Go's linters and the tests of the gate, .ci/run. What fails does not keep the rest from running.
 test:
-	+@$(call reported,quick-packages quick-cluster rest race bugs clients); exit $$status
+	+@$(call reported,quick-packages quick-cluster slow-packages thresholds found-seeds gate-e2e lint); exit $$status
 
-# The same with whole matrices, and every test under the race detector. It takes hours.
+# Every test with whole matrices, also under the race detector. It takes hours.
 test-long:
-	HELIOS_LONG=1 RAPID_SEED=$(if $(filter file,$(origin RAPID_SEED)),0,$(RAPID_SEED)) $(MAKE) test
-
-# The linters, and the tests of the plain build that "quick" leaves out.
-rest: slow-packages processes
-
-# The corpus and the end-to-end tests leave a processor idle, so the linters, CLOCKLESS and the targets that
-# AHEAD names run beside them. Only these can have the lowest priority, since no real clock binds them.
-processes:
-	+@$(SUBMAKE) --jobs 2 foreground background
-
-# The corpus reads the catalogs of the whole PostgreSQL server, so no other user of that server may run beside it.
-foreground:
-	@MAKEFLAGS= $(SUBMAKE) GO='$(GO)' thresholds e2e
-
-# CLOCKLESS comes last: it can use every processor if it outlasts the foreground.
-background:
-	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' CHANGED='$(CHANGED)' lint $(AHEAD) clockless
+	+@export HELIOS_LONG=1 RAPID_SEED=$(if $(filter file,$(origin RAPID_SEED)),0,$(RAPID_SEED)); \
+	  $(call reported,test race race-slow bugs clients); exit $$status
 
 # Many tests wait for disks and timers, so more packages run at once than there are processors.
 # "lint" runs vet, and a larger heap spares the linker and the tests most of their garbage collection.
 SUM   = $(TOOL) gotestsum $(if $(HELIOS_RESULTS),--jsonfile "$$(mktemp "$$HELIOS_RESULTS/XXXXXX")" --hide-summary skipped) --format
-# A run links some 150 test programs. Where gold is installed, it saves an eighth of that time.
-LINKER := $(if $(shell command -v ld.gold),-ldflags -extldflags=-fuse-ld=gold)
-UNITS = GOGC=300 $(SUM) pkgname -- $(LINKER) -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+UNITS = GOGC=300 $(SUM) pkgname -- $(UNCACHED) -vet off -timeout $(TIMEOUT) -p 4 -parallel 3
+SCENARIOS = HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3
 
-# The packages that "quick" leaves out, the slowest first. They take long to compile or to run, need a
-# PostgreSQL server, or build another module. A new package is part of "quick".
-SLOW := ./router ./node ./internal/test/difftest ./internal/test/simtest ./shard ./internal/vector/vecindex ./vectorpart \
-        ./logical ./backup ./cmd/helios ./consensus ./bench/... \
-        ./internal/sql/binder ./internal/sql/optimizer ./internal/sql/builtin ./region ./internal/files/importer ./internal/files/exporter ./internal/reshard/stream ./internal/reshard/driver \
-        ./internal/changes/migrate ./internal/changes/pgclient ./internal/changes/tablediff
-# Those of them that only compute, or run in fake time.
-CLOCKLESS := ./internal/test/simtest ./internal/vector/vecindex ./vectorpart ./internal/sql/binder ./internal/sql/optimizer
 # The test of package node that "quick" does run: a commit, a search and a failover on three shards.
 QUICK_CLUSTER := TestThreeShards
-
-# The flag that skips the tests $(1), and those that HELIOS_DEFERRED names: .ci/run leaves them to other samples.
-skip = -skip '^($(1)|$(HELIOS_DEFERRED))$$'
+# The corpus and the histories run with small thresholds, drawn from the sample (internal/base/threshold), as the
+# simulation does by itself. Only a long run repeats them with those of the release.
+DRAWN := TestCorpus|TestHistories
 
 quick-packages:
-	@$(UNITS) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$$($(GO) list $(SLOW))")
+	@$(UNITS) $(call schedule,quick)
 
 quick-cluster:
 	@$(UNITS) -run '^($(QUICK_CLUSTER))$$' ./node
 
 slow-packages:
-	$(UNITS) $(call skip,$(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN))) $(filter-out $(CLOCKLESS),$(SLOW))
+	@$(UNITS) -count 1 -skip '^($(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN)|$(call schedule,left long)))$$' $(call schedule,slow)
 
-clockless:
-	$(UNITS) $(call skip) $(CLOCKLESS)
-
-# The corpus and the histories run with small thresholds, drawn from the sample (internal/base/threshold), as the
-# simulation does by itself. Only a long run repeats them with those of the release.
-DRAWN := TestCorpus|TestHistories
+# The corpus reads the catalogs of the whole PostgreSQL server, so no other user of that server may run beside it.
 thresholds:
-	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run '^($(DRAWN))$$' ./internal/test/difftest ./node
+	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -count 1 -run '^($(DRAWN))$$' ./internal/test/difftest ./node
+
+gate-e2e: build-plain
+	@$(SCENARIOS) $(if $(HELIOS_LONG),,-skip '^($(call schedule,left scenarios))$$') ./internal/test/e2e
+
+# Runs the test or subtest TESTS of PACKAGE, as the run with that HELIOS_SAMPLE has. It fails if there is no such test.
+repeat: $(if $(filter %/e2e,$(PACKAGE)),build-plain)
+	@out=$$($(if $(filter $(subst |, ,$(DRAWN)),$(firstword $(subst /, ,$(TESTS)))),HELIOS_THRESHOLDS=$(HELIOS_SAMPLE)) \
+	  HELIOS=$(CURDIR)/bin/helios $(GO) test -v -vet off -count 1 -tags e2e -timeout $(TIMEOUT) -run '^$(subst /,$$/^,$(TESTS))$$' $(PACKAGE) 2>&1) && \
+	  printf '%s\n' "$$out" | grep -F -e '--- PASS: $(TESTS) ' || { printf '%s\n' "$$out" 'FAILED, or not found: $(PACKAGE) $(TESTS)'; exit 1; }
+
+found-seeds:
+	+@grep -v '^#' .ci/seeds | { status=0; while read -r sample package tests _; do \
+	  env -u RAPID_SEED $(SUBMAKE) repeat HELIOS_SAMPLE=$$sample PACKAGE=$$package TESTS=$$tests < /dev/null || status=1; \
+	done; exit $$status; }
+
+# The targets of .ci/explore, up to "clients".
+
+long-%:
+	@$(UNITS) -count 1 -run '^($(call schedule,part $@))$$' $(call schedule,slow)
+
+scenarios-%: build-plain
+	@$(SCENARIOS) -run '^($(call schedule,part $@))$$' ./internal/test/e2e
+
+# With "thresholds", these are the gate's tests that another sample changes.
+seeds:
+	@$(UNITS) -count 1 -run '^($(call schedule,seeded))$$' -skip '^($(DRAWN))$$' $(call schedule,seeded-packages)
 
 # The race detector watches packages that start goroutines, and with them all that they call.
 # The corpus of SQL and the counts of bench/search ask for answers, which it only delays. The test of large arguments starts a
 # watchdog, but its bounds on time and memory are those of a build without the detector.
 STARTS := (^|\s)go \S+\(|\.Go\(
-CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir search --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
-# It makes these packages too slow for a default run, so only every 16th of their tests runs with it.
-# CI has the detector in every third sample. Since 3 and 16 are coprime, 48 consecutive samples cover all,
-# and 144 those of .ci/long-tests.
-SAMPLED := ./node ./router ./shard ./internal/vector/vecindex ./vectorpart ./internal/test/simtest \
-           ./bench ./centroids ./cmd/helios ./consensus ./ha ./internal/reshard/driver ./internal/sql ./internal/shard/storage ./wal ./backup ./logical \
-           ./internal/files/exporter ./internal/files/importer
-RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
-             awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,16) == 0' | paste -sd '|')
+CONCURRENT = $(shell git grep -lE '$(STARTS)' -- '*.go' ':!*large_test.go' ':!internal/test/difftest' ':!bench/search' | xargs dirname | sort -u | sed 's,^,./,')
 
-# Runs that sample of the packages $(1).
-define raceSample
-@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(1)'
-@$(UNITS) -race -run '^($(RACED))$$' $(call skip) $(1)
-endef
+race:
+	@$(UNITS) -count 1 -race $(filter $(CONCURRENT),$(call schedule,quick))
 
-# Its parts, like those of "bugs", are separate so that .ci/run can name the clockless one in AHEAD.
-race: race-whole race-sampled race-clockless
+# The detector makes the slow packages too slow for one run, so the sample chooses among their tests.
+race-slow:
+	@$(UNITS) -count 1 -race $(if $(HELIOS_LONG),,-run '^($(call schedule,raced $(HELIOS_SAMPLE)))$$') $(filter $(CONCURRENT),$(call schedule,slow))
 
-race-whole:
-	$(UNITS) -race $(filter-out $(SAMPLED),$(CONCURRENT))
+# Seeded bugs, each of which a test must find.
+bugs:
+	$(UNITS) -count 1 -tags chaosbug -run TestFinds ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
 
-race-sampled:
-	$(call raceSample,$(filter-out $(CLOCKLESS),$(SAMPLED)))
-
-race-clockless:
-	$(call raceSample,$(filter $(CLOCKLESS),$(SAMPLED)))
-
-# The packages CHANGED, which .ci/raced names: the same sample of the slow ones, and all tests of the others.
-race-changed:
-	$(if $(filter $(SAMPLED),$(CHANGED)),$(call raceSample,$(filter $(SAMPLED),$(CHANGED))))
-	$(if $(filter-out $(SAMPLED),$(CHANGED)),$(UNITS) -race $(filter-out $(SAMPLED),$(CHANGED)))
-
-# These only compile what "race", "race-changed" and "bugs" need, for AHEAD.
-compile-race-changed:
-	@$(GO) list -export -test -race $(CHANGED) > /dev/null
-
-compile-race:
-	@$(GO) list -export -test -race $(sort $(SAMPLED) $(CONCURRENT)) > /dev/null
-
-compile-bugs:
-	@$(GO) list -export -test -tags chaosbug $(BUGGY) > /dev/null
+clients: build-plain
+	internal/test/clients/install
+	cd internal/test/clients/golang && $(GO) vet ./...
+	cd internal/test/clients/arrow && $(GO) vet ./...
+	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -vet off -tags e2e -count 1 -timeout 10m ./internal/test/clients
 
 # The statements of the data path that those generated tests reach. COVERAGE keeps the merged profile.
 # It lists the functions that none of them entered; HELIOS_LONG=1 runs enough seeds for that list to be short.
@@ -188,39 +173,25 @@ coverage:
 	@awk 'NR > 1 { size[$$1] = $$2; hits[$$1] += $$3 } END { for (b in size) { p = b; sub("/[^/]*$$", "", p); all[p] += size[b]; if (hits[b]) reached[p] += size[b] } \
 	  for (p in all) printf "%5.1f %% of %5d  %s\n", 100 * reached[p] / all[p], all[p], p }' $(COVERAGE) | sort -k5
 
-# Seeded bugs, each of which a test must find.
-BUGGY := ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
-bugs: bugs-clocked bugs-clockless
-
-bugs-clocked:
-	$(UNITS) -tags chaosbug -run TestFinds $(filter-out $(CLOCKLESS),$(BUGGY))
-
-bugs-clockless:
-	$(UNITS) -tags chaosbug -run TestFinds $(filter $(CLOCKLESS),$(BUGGY))
-
 # The transaction and replication paths, with random pauses around their locks.
 test-pauses:
-	$(UNITS) -tags lockpause ./internal/base/syncutil ./internal/shard/... ./internal/vector/vecstore ./wal ./ha ./shard ./router ./reshard ./internal/reshard/... ./node
+	$(UNITS) -count 1 -tags lockpause ./internal/base/syncutil ./internal/shard/... ./internal/vector/vecstore ./wal ./ha ./shard ./router ./reshard ./internal/reshard/... ./node
 
+# All end-to-end scenarios, or those that the pattern TESTS matches.
 e2e: build-plain
-	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 $(call skip) ./internal/test/e2e
+	$(SCENARIOS) -timeout 2h -run '$(TESTS)' ./internal/test/e2e
 
-# The same with the race detector in every process, and all long scenarios. It takes over an hour; TESTS selects some.
+# The same with the race detector in every process. It takes hours.
 e2e-race:
 	$(GO) build -race -ldflags '$(LDFLAGS)' -o bin/helios-race ./cmd/helios
-	HELIOS_SAMPLE= HELIOS=$(CURDIR)/bin/helios-race $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -parallel 1 -run '$(TESTS)' ./internal/test/e2e
+	HELIOS=$(CURDIR)/bin/helios-race $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -parallel 1 -run '$(TESTS)' ./internal/test/e2e
 
 # What a new user does, at full size, in every order of table, index and load. JOURNEY selects some,
-# as in words/vector. HELIOS_DATA has the real vectors. Some samples of "e2e" run one journey.
+# as in words/vector. HELIOS_DATA has the real vectors. "e2e" runs one journey.
 acceptance: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -run 'TestAcceptance/$(JOURNEY)' ./internal/test/e2e -acceptance
 
-clients: build-plain
-	cd internal/test/clients/golang && $(GO) vet ./...
-	cd internal/test/clients/arrow && $(GO) vet ./...
-	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -vet off -tags e2e -count 1 -timeout 10m ./internal/test/clients
-
-# Installs Helios in each documented way and runs it. Not part of "test": .ci/run calls it.
+# Installs Helios in each documented way and runs it.
 test-install: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 2 -skip TestCompose ./internal/test/install
 
@@ -232,11 +203,20 @@ test-alerts:
 test-console:
 	$(GO) test -tags e2e -count 1 ./internal/test/browser $(CONSOLE)
 
-# Starts and reshards the tarball's Compose cluster. It needs a Docker engine.
+# Renders the Helm chart, and decodes it against Kubernetes' API types.
+test-chart:
+	cd deploy/helm/test && $(GO) vet ./... && $(GO) test -vet off -count 1 -run TestChart ./...
+
+IN_DOCKER := test-compose test-tutorial test-regions test-containers test-helm
+ifneq ($(and $(filter $(IN_DOCKER),$(MAKECMDGOALS)),$(shell docker info > /dev/null 2>&1 || echo absent)),)
+$(IN_DOCKER):
+	@echo 'SKIPPED: $@ needs a Docker engine, and none runs here.'
+else
+# Starts and reshards the tarball's Compose cluster.
 test-compose: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -run TestCompose ./internal/test/install
 
-# Follow the tutorials on their Compose clusters, and strike faults at containers. They need a Docker engine.
+# Follow the tutorials on their Compose clusters, and strike faults at containers.
 HA_COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose) -f deploy/docker-compose.ha-cluster.yml
 test-tutorial: static
 	$(HA_COMPOSE) up -d --build && deploy/ha_interactive_tutorial.sh --yes; status=$$?; \
@@ -248,13 +228,10 @@ test-regions: static
 test-containers: static build-plain
 	HELIOS_CONTAINERS=1 HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -run TestContainers ./internal/test/e2e
 
-# Renders the Helm chart, and decodes it against Kubernetes' API types. .ci/run calls it.
-test-chart:
-	cd deploy/helm/test && $(GO) vet ./... && $(GO) test -vet off -count 1 -run TestChart ./...
-
-# Also runs the chart's containers. It needs a Docker engine and root.
+# Runs the chart's containers. It needs root.
 test-helm: static
 	cd deploy/helm/test && HELIOS_STATIC=$(CURDIR)/bin/helios-static $(GO) test -count 1 -timeout $(TIMEOUT) ./...
+endif
 
 # vet's cgocall check opens the sources at the path that Go's cache recorded, which may be that of a
 # deleted checkout. It runs apart, with a compiler flag that gives this checkout its own cache entries.
@@ -263,13 +240,27 @@ lint:
 	$(GO) vet -cgocall -gcflags='-D=$(CURDIR)' $$(git grep -l '^import "C"' -- '*.go' | xargs dirname | sort -u | sed 's,^,./,')
 	$(GO) vet -cgocall=false -tags lockpause ./internal/shard/...
 	$(TOOL) staticcheck -tags e2e ./...
-	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); test -z "$$out" || { echo "gofumpt: $$out"; exit 1; }
+	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')) && test -z "$$out" || { echo "gofumpt: $$out"; exit 1; }
+
+# The linters of the other languages.
+lint-others:
+	.ci/lint
+
+# Compiles for arm64. It needs Debian's gcc-aarch64-linux-gnu and libc6-dev-arm64-cross.
+arm64:
+	GOARCH=arm64 CGO_ENABLED=1 CC=aarch64-linux-gnu-gcc $(GO) build -o /dev/null ./cmd/helios
 
 format:
 	$(TOOL) gofumpt -w $$(git ls-files '*.go' | grep -v '\.pb\.go$$')
 
 bench:
 	$(GO) test -run - -bench . -benchtime 3s ./bench
+
+# The benchmarks that fail by a rate or a latency. They need an idle machine.
+BOUNDS := MemoryBudget|PrimaryKilled|CoordinatorKilled|StandbySees|TablesLeaveUnderLoad|StopWithClients|LargeArguments
+bounds: build
+	HELIOS=$(CURDIR)/bin/helios $(GO) test -tags e2e -p 1 -timeout 1h -run - -bench '^Benchmark($(BOUNDS))$$' -benchtime 1x \
+	  ./internal/test/e2e ./node ./consensus ./internal/sql/builtin
 
 # Helios against PostgreSQL 15, interleaved: RATIO='-run item=select -save name'.
 ratio: build

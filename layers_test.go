@@ -289,6 +289,7 @@ var layers = map[string]layer{
 	"internal/test/postgres":  {1, []string{"internal/test/ports"}},
 	"internal/test/histories": {0, nil},
 	"internal/test/sample":    {0, nil},
+	"internal/test/schedule":  {0, nil},
 	"internal/test/summary":   {0, nil},
 	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "internal/shard/storage", "wal"}},
 	"internal/test/broken":    {10, nil},

@@ -4,33 +4,68 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 2 * * 0" # make test-long
+    - cron: "17 2 * * *" # every part of .ci/explore
+    - cron: "17 4 * * 0" # make test-long
 permissions:
   contents: read
 jobs:
-  test:
+  choose:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
-    # .ci/run installs Debian's packages, and its tests of network faults create namespaces.
-    container:
-      image: golang:1.27-bookworm
-      options: --privileged
+    outputs:
+      commands: ${{ steps.choose.outputs.commands }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with: { go-version: "1.27", cache: false }
+      - id: choose
+        shell: bash
+        env:
+          SCHEDULE: ${{ github.event.schedule }}
+        run: |
+          case $SCHEDULE in
+            '') echo .ci/run ;;
+            *'* * *') .ci/explore names | xargs -n 1 echo .ci/explore ;;
+            *) echo ". .ci/setup; step test-long HELIOS_SAMPLE=$GITHUB_RUN_NUMBER; finish" ;;
+          esac | jq -Rrn '"commands=" + ([inputs] | tojson)' >> "$GITHUB_OUTPUT"
+  test:
+    needs: choose
+    strategy:
+      fail-fast: false
+      matrix:
+        command: ${{ fromJSON(needs.choose.outputs.commands) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: ${{ contains(matrix.command, 'test-long') && 360 || 90 }}
     env:
-      HELIOS_SAMPLE: ${{ github.run_number }} # consecutive runs cover all samples; counts of commits skip some
-      HELIOS_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
-      HELIOS_LONG: ${{ github.event_name == 'schedule' && '1' || '' }}
-      GOCACHE: /cache/build
-      GOMODCACHE: /cache/modules
-      STATICCHECK_CACHE: /cache/staticcheck
+      GOCACHE: /tmp/cache/build
+      GOMODCACHE: /tmp/cache/modules
+      STATICCHECK_CACHE: /tmp/cache/staticcheck
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # for the version, and for the changes since HELIOS_BASE
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          fetch-depth: 0 # for the version
+      - uses: actions/setup-go@v5
+        with: { go-version: "1.27", cache: false }
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.15" }
+      - uses: actions/setup-node@v4
+        with: { node-version: "26" }
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: "25" }
       # An entry cannot be changed, so each run restores the newest one and saves its own.
       - uses: actions/cache@v4
         with:
-          path: /cache
-          key: go-${{ hashFiles('**/go.sum') }}-${{ github.run_id }}
+          path: /tmp/cache
+          key: go-${{ hashFiles('**/go.sum') }}-${{ github.run_id }}-${{ strategy.job-index }}
           restore-keys: go-${{ hashFiles('**/go.sum') }}-
-      - run: .ci/run
+      - name: Install PostgreSQL 15, whose answers the tests have recorded
+        run: |
+          sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y
+          sudo apt-get install -qy postgresql-15
+      # As root, because the scripts install packages, and tests of network faults create namespaces.
+      - name: Test
+        env:
+          COMMAND: ${{ matrix.command }}
+        run: |
+          sudo git config --system --add safe.directory '*'
+          sudo --preserve-env env "PATH=$PATH" bash -euc "$COMMAND"
+          sudo chown -R "$USER" /tmp/cache

@@ -4,7 +4,8 @@
 // and what the command line says about mistakes.
 //
 // A test whose standbys take over by the fast profile does not call t.Parallel: beside other
-// clusters, a primary could lose its lease of 1.2 s without a fault.
+// clusters, a primary could lose its lease of 1.2 s without a fault. The gate leaves it to
+// .ci/explore.
 //
 // The tests carry the build tag e2e, because they take minutes: "make e2e" runs them. The
 // environment variable HELIOS names the binary to test (else one is built), HELIOS_DATA a
