@@ -29,9 +29,10 @@ func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
 	if out, err = checkDefinitions(ctx, cat, f.router); err != nil {
 		return nil, err
 	}
-	out = append(out, checkOutdatedKeys(ctx, cat, f.host)...)
+	outdated := findOutdated(ctx, cat)
+	out = append(out, checkOutdatedKeys(ctx, outdated, f.host)...)
 	err = f.router.Check(ctx, func(rel *catalog.Relation, found router.TableChecks) {
-		out = append(out, checked(cat, rel, found)...)
+		out = append(out, checked(cat, rel, found, outdated)...)
 	})
 	return append(out, checkedFindings(spanning)...), err
 }
@@ -73,7 +74,8 @@ func checkShard(
 	if out, err = checkDefinitions(ctx, cat, process); err != nil {
 		return nil, err
 	}
-	out = append(out, checkOutdatedKeys(ctx, cat, host)...)
+	outdated := findOutdated(ctx, cat)
+	out = append(out, checkOutdatedKeys(ctx, outdated, host)...)
 	for rel := range cat.Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
 			continue
@@ -82,13 +84,14 @@ func checkShard(
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, checked(cat, rel, router.TableChecks{rel.OID: found})...)
+		out = append(out, checked(cat, rel, router.TableChecks{rel.OID: found}, outdated)...)
 	}
 	return out, nil
 }
 
-// checked words what was found of a table.
-func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChecks) (out []admin.Checked) {
+// checked words what was found of a table. An outdated index differs from its table without any damage, and
+// checkDefinitions has listed it.
+func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChecks, outdated []outdatedIndex) (out []admin.Checked) {
 	add := func(name string, rows int64, faults []string, filling bool) {
 		c := admin.Checked{Database: cat.In(rel.Database).Database().Name, Table: rel.Schema + "." + rel.Name, Index: name, Result: admin.Equal, Rows: rows}
 		if len(faults) > 0 {
@@ -99,6 +102,9 @@ func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChec
 		out = append(out, c)
 	}
 	for _, x := range rel.AllIndexes() {
+		if slices.ContainsFunc(outdated, func(y outdatedIndex) bool { return y.OID == x.OID }) {
+			continue
+		}
 		at := slices.IndexFunc(found[rel.OID].Indexes, func(one exec.IndexCheck) bool { return one.OID == x.OID })
 		keys := found[x.Global]
 		if x.GlobalFilling {

@@ -267,8 +267,8 @@ func conflictAdvice(err error) string {
 }
 
 // checkOutdatedKeys names a key for each outdated index whose rebuild waits for the user.
-func checkOutdatedKeys(ctx context.Context, cat *catalog.Catalog, host *session.Host) (out []admin.Checked) {
-	for _, x := range findOutdated(ctx, cat) {
+func checkOutdatedKeys(ctx context.Context, outdated []outdatedIndex, host *session.Host) (out []admin.Checked) {
+	for _, x := range outdated {
 		if err := findConflict(ctx, host, x); isConflict(err) { // checkDefinitions lists the index in any case
 			out = append(out, admin.Checked{
 				Database: x.database.Name, Table: x.table.Schema + "." + x.table.Name, Index: x.table.Declared(x.Index).Name,

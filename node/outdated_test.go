@@ -39,6 +39,7 @@ func awaitOnlyConflicts(t *testing.T, conn *pgx.Conn) {
 	const faults = "FROM helios.check() WHERE result <> 'equal'"
 	awaitText(t, conn, "SELECT string_agg(DISTINCT table_name, ' ' ORDER BY table_name) "+faults, "public.rooms public.users")
 	wantText(t, conn, "SELECT string_agg(index_name, ' ' ORDER BY index_name) "+faults+" AND detail LIKE 'Key %=(ann) %'", "by_email by_name")
+	wantText(t, conn, "SELECT count(*) "+faults+" AND detail LIKE '%no entry%'", "0") // which would look like damage
 }
 
 // resolveConflicts waits until the rebuilds that follow have ended.

@@ -84,7 +84,7 @@ func (b *Bound) followsTextRules() bool {
 	return false
 }
 
-const rebuiltByItself = "Helios rebuilds it in the background once the upgrade is complete"
+const rebuiltByItself = "Helios rebuilds it in the background, unless an upgrade is incomplete or rows share a key"
 
 // valueAdvice says what to do about an expression whose values are stored, or returns "" if it is sound.
 func (b *Bound) valueAdvice() string {
