@@ -28,6 +28,7 @@ func (w *workload) check() {
 			_ = w.atRouter(5*time.Minute, "the upkeep of tables", w.tended.awaitUpkeep)
 			_ = w.atRouter(20*time.Minute, "a snapshot that outlasts its cells", w.tended.outlastCells)
 			_ = w.atRouter(time.Minute, "the check of the tended tables", w.tended.check)
+			_ = w.atRouter(5*time.Minute, "the rebuild of outdated indexes", w.outdater.check)
 		}
 		_ = w.atRouter(2*time.Minute, "the check of indexes and standbys", w.checkCopies)
 		if s.shape.tenants { // the comparison of the standbys must keep nothing

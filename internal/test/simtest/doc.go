@@ -14,7 +14,8 @@
 //
 // Routers do their background work only with every sixteenth seed, from 6 on. They then train a table,
 // adjust its cells, copy its boundary rows and change placements, while faults strike and a client
-// updates rows, moves cells, and pauses or aborts the changes. With every eighth seed, from 2 on, a
+// updates rows, moves cells, and pauses or aborts the changes. Another competes for the keys of outdated
+// indexes while the routers rebuild them. With every eighth seed, from 2 on, a
 // client previews, pauses, limits and aborts reshard jobs, and sets the balancer, and a fault strikes at a step
 // of a cutover.
 //

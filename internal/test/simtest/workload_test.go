@@ -50,6 +50,7 @@ type workload struct {
 	tables   []string // that hold the rows of writes
 	loader   loader
 	tended   tender
+	outdater outdater
 	branch   brancher
 	definer  definer
 	notifier notifier
@@ -74,7 +75,7 @@ func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.Host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
-	w.outbox.w, w.parted.w, w.tenants.w = w, w, w
+	w.outbox.w, w.parted.w, w.tenants.w, w.outdater.w = w, w, w, w
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -270,6 +271,7 @@ func (w *workload) start() (stop func()) {
 	}
 	if s.tends() {
 		add(router, time.Second, w.tended.workOnce)
+		add(router, 300*time.Millisecond, w.outdater.workOnce)
 	}
 	if s.branches() {
 		add(router, 3*time.Second, w.branch.workOnce)
