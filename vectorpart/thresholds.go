@@ -75,11 +75,24 @@ func (p *Partitioner) uncoveredMax(c *Coverage, curves []curve, seen queryView, 
 		}
 	}
 	most := max(missesMax*(1-recall), 1-recall+slack) // predictions are no more accurate than slack
+	growth := p.thresholdGrowth(c, curves, k, recall)
+	if recall > growthRecallMax {
+		growth = min(growth, p.thresholdGrowth(c, curves, k, growthRecallMax))
+	}
+	return most * growth
+}
+
+// growthRecallMax is the highest target at which the held-out queries miss enough rows to compare two thresholds. Above
+// it that of a small k stops falling, so the growth would let a higher target ask fewer shards.
+const growthRecallMax = 0.99
+
+// thresholdGrowth returns the factor, at least 1, by which the threshold of a search for k rows exceeds that of c's own prediction.
+func (p *Partitioner) thresholdGrowth(c *Coverage, curves []curve, k int, recall float64) float64 {
 	own, _ := c.threshold(curves, k, p.rows, recall, noStratum)
 	if predicted, ok := c.threshold(c.curves, coverageK, float64(c.SampleRows), recall, noStratum); ok && own > predicted {
-		return most * own / predicted
+		return own / predicted
 	}
-	return most
+	return 1
 }
 
 // choose selects shards as ask does, and all their cells but a negligible tail. predicted has all cells, greatest share
