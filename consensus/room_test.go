@@ -23,6 +23,7 @@ func TestStoreMakesRoom(t *testing.T) {
 			t.Fatal("there is no end to the store")
 		}
 		rev, err = s.Swap(t.Context(), Put("large", value, rev))
+		s.server.Server.Backend().ForceCommit() // the quota counts only committed batches, of which there is one a second
 	}
 	t.Log(err)
 	for began := time.Now(); err != nil; time.Sleep(100 * time.Millisecond) {
