@@ -160,7 +160,9 @@ func (s *Shard) runCollector() {
 		}
 		s.discardIdleCheckpoint()
 		s.forgetScans()
-		s.collector.round(s, false)
+		if s.collector.round(s.ctx, s, false) != nil {
+			return
+		}
 		next.Reset(collectEvery)
 	}
 }
@@ -181,7 +183,9 @@ var collectEvery = threshold.Of("shard.collectEvery", 30*time.Second, 2*time.Sec
 
 // Collect runs a collector round now: it removes versions below the garbage horizon, updates the row counts
 // of units, and releases log that is no longer needed.
-func (s *Shard) Collect() { s.collector.round(s, true) }
+func (s *Shard) Collect() {
+	_ = s.collector.round(s.ctx, s, true) // it fails only when the shard closes
+}
 
 // garbageHorizon returns the timestamp below which no reader needs old versions. A primary keeps it behind
 // its clock, the pins, and the snapshots that routers and standbys hold; a standby uses the primary's. On

@@ -201,7 +201,7 @@ func Open(o Options) (*Shard, error) {
 	o.Scheduler = cmp.Or(o.Scheduler, throttle.NewScheduler(o.Busy))
 	s := &Shard{
 		opts: o, logger: o.Logger, clock: hlc.New(o.Wall), locks: txn.NewLocks(time.Second, o.TxMemory),
-		advanced: make(chan struct{}, 1), collector: collector{wake: make(chan struct{}, 1)},
+		advanced: make(chan struct{}, 1), collector: newCollector(),
 		space: &diskSpace{fs: o.FS, dir: o.Dir, min: o.FreeBytesMin},
 	}
 	if s.opts.TxSpillBytes == 0 {

@@ -104,7 +104,9 @@ func erase(ctx context.Context, s *Shard, request shardproto.Erasure) (done shar
 	if err := e.awaitHorizon(ctx, needed); err != nil {
 		return done, err
 	}
-	s.collector.round(s, false) // which also releases dropped branches, and purges retired prefixes
+	if err := s.collector.round(ctx, s, false); err != nil { // which also releases dropped branches, and purges retired prefixes
+		return done, err
+	}
 	done.Horizon, err = e.rewrite(ctx)
 	if errors.Is(err, storage.ErrFilesInUse) {
 		e.keep(e.reader(), "Wait until it has ended")
@@ -299,10 +301,13 @@ func (e *erasure) rewrite(ctx context.Context) (hlc.Timestamp, error) {
 	s := e.s
 	s.upkeep.RLock()
 	defer s.upkeep.RUnlock()
-	s.collector.mu.Lock()
+	if err := s.collector.takeTurn(ctx); err != nil {
+		return 0, err
+	}
 	horizon := s.store().Horizon()
 	_, err := s.store().Collect(ctx, horizon) // the round has only logged a failure, and may have released a branch
-	if s.collector.mu.Unlock(); err != nil {
+	s.collector.endTurn()
+	if err != nil {
 		return 0, err
 	}
 	for _, rel := range e.tables {

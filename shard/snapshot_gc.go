@@ -1,11 +1,11 @@
 package shard
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/internal/base/optional"
-	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/shard/purge"
 )
@@ -17,18 +17,39 @@ type collector struct {
 	// orphanFree is the term in which the store was found without orphans; a bulk record resets it.
 	orphanFree atomic.Uint32
 
-	mu          syncutil.Mutex // held during a round; taken after Shard.upkeep
-	recountFrom time.Time      // the earliest time at which changed units are counted again
+	// turn has a token during a round, and guards the fields below. It is taken after Shard.upkeep. A round waits for
+	// compactions, so a statement must be able to give up its wait for the turn.
+	turn        chan struct{}
+	recountFrom time.Time // the earliest time at which changed units are counted again
 	purger      purge.Purger
 }
 
+func newCollector() collector {
+	return collector{wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+}
+
+// takeTurn waits until no round runs. It fails only if ctx ends.
+func (c *collector) takeTurn(ctx context.Context) error {
+	select {
+	case c.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (c *collector) endTurn() { <-c.turn }
+
 // round runs one pass of maintenance: it counts rows, collects garbage and releases log. With exact, it
 // recounts changed units even if that is not yet due. A base backup cannot replace the store meanwhile.
-func (c *collector) round(s *Shard, exact bool) {
+// ctx bounds only the wait for another round, and the error is that of ctx.
+func (c *collector) round(ctx context.Context, s *Shard, exact bool) error {
 	s.upkeep.RLock()
 	defer s.upkeep.RUnlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	if err := c.takeTurn(ctx); err != nil {
+		return err
+	}
+	defer c.endTurn()
 	step := func(name string, f func() error) {
 		if err := optional.Step(s.logger, name, f); err != nil && s.ctx.Err() == nil {
 			s.logger.Warn(name, "err", err)
@@ -51,6 +72,7 @@ func (c *collector) round(s *Shard, exact bool) {
 	}
 	step("compact deleted data", func() error { return compact(s.ctx) })
 	s.releaseLog()
+	return nil
 }
 
 // count updates the row counts of new units and, when a recount is due or exact is set, of changed units.
