@@ -141,29 +141,8 @@ func (d *databaseImport) createLedger(ctx context.Context, c *session) error {
 	return c.do(ctx, d.ledger.markWhole)
 }
 
-// loadAnyway is load that begins again without each outdated index that refuses a row. An import with another ID
-// empties the database.
 func (d *databaseImport) loadAnyway(ctx context.Context, c *session) error {
-	for before := d.result; ; d.result = before {
-		err := d.load(ctx, c)
-		notice, added := d.omitted.addViolated(d.state.cat.In(d.request.Objects.Database.OID), err)
-		if !added {
-			return err
-		}
-		d.remind("in database %q, %s", d.request.Database, notice)
-		d.omitted.removeFrom(d.request.Objects)
-		d.request.ID += "+"
-		d.ledger = newLedger(d.request.ID, d.state.plan())
-		begin := func(ctx context.Context, conn *pgx.Conn) error {
-			return beginAll(ctx, conn, []*databaseImport{d}, false)
-		}
-		if err := d.main.do(ctx, begin); err != nil {
-			return err
-		}
-		if err := d.createLedger(ctx, c); err != nil {
-			return err
-		}
-	}
+	return anywayLoad{restorer: d.restorer, load: func() error { return d.load(ctx, c) }, onTarget: c.do}.run(ctx)
 }
 
 // load copies the pieces that the database lacks, compares its tables, and sets its sequences.
@@ -208,7 +187,7 @@ func (d *databaseImport) open(ctx context.Context, c *session) error {
 		if err := d.ledger.drop(ctx, tx.Conn()); err != nil {
 			return err
 		}
-		return runStage(ctx, tx.Conn(), catalogcopy.Finish, d.request)
+		return d.finishImport(ctx, tx.Conn(), d.request)
 	})
 	if err == nil {
 		d.stage = opened

@@ -1,87 +1,100 @@
 package backup
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/types"
 )
 
-// omittedIndexes has the unique indexes that a restore leaves out, by their OIDs in the backup. Rows can share the key
-// of an outdated index, and would not load with it. A restore that meets such rows begins again without the index.
-type omittedIndexes map[types.OID]bool
+// Rows can share the key of a unique index with an expression or a predicate, whose rules may have changed since they
+// were written. A restore that meets such rows drops the index in the target, and goes on. The target is the only
+// record of that, so a later run continues in the same way.
 
-// removeFrom takes the indexes out of a database's definitions.
-func (o omittedIndexes) removeFrom(objects *catalogcopy.Objects) {
-	for _, rel := range objects.Relations {
-		rel.Indexes = slices.DeleteFunc(rel.Indexes, func(x *catalog.Index) bool { return o[x.OID] })
+// violatedIndex finds the index $1 if it has an expression or a predicate, or the partitioned index that it belongs to.
+const violatedIndex = `WITH RECURSIVE up(oid, depth) AS (
+		SELECT indexrelid, 0 FROM pg_catalog.pg_index
+		WHERE indexrelid = pg_catalog.to_regclass($1) AND (indexprs IS NOT NULL OR indpred IS NOT NULL)
+		UNION ALL SELECT inhparent, depth + 1 FROM pg_catalog.pg_inherits JOIN up ON inhrelid = up.oid)
+	SELECT nspname::text, relname::text, pg_catalog.pg_get_indexdef(c.oid)
+	FROM up JOIN pg_catalog.pg_class c ON c.oid = up.oid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+	ORDER BY depth DESC LIMIT 1`
+
+// anywayLoad is a load that is repeated without each such index that refuses a row.
+type anywayLoad struct {
+	*restorer
+	load func() error // it skips what it has committed before
+	// onTarget runs statements in the database that is loaded.
+	onTarget func(context.Context, task) error
+	schema   string // in which the tables end, if they are loaded in another one
+}
+
+func (l anywayLoad) run(ctx context.Context) error {
+	for before := l.result; ; l.result = before {
+		failure := l.load()
+		refusal, ok := errors.AsType[*pgconn.PgError](failure)
+		if !ok || refusal.Code != "23505" {
+			return failure
+		}
+		err := l.onTarget(ctx, func(ctx context.Context, conn *pgx.Conn) error { return l.dropIndex(ctx, conn, refusal) })
+		if errors.Is(err, pgx.ErrNoRows) {
+			return failure
+		}
+		if err != nil {
+			return errors.Join(failure, err)
+		}
 	}
 }
 
-// addViolated adds the outdated index that has refused a row of a database, and returns a notice for the user. It
-// returns false if err is any other error.
-func (o omittedIndexes) addViolated(cat *catalog.Catalog, err error) (notice string, added bool) {
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok || refusal.Code != "23505" {
-		return "", false
+// dropIndex returns pgx.ErrNoRows if the refusal is that of a plain key.
+func (l anywayLoad) dropIndex(ctx context.Context, conn *pgx.Conn, refusal *pgconn.PgError) error {
+	var schema, name, definition string
+	err := conn.QueryRow(ctx, violatedIndex, qualified(refusal.SchemaName, refusal.ConstraintName)).Scan(&schema, &name, &definition)
+	if err != nil {
+		return err
 	}
-	for rel := range cat.Relations() {
-		// A table that is loaded in parts is in another schema meanwhile.
-		_, schemaExists := cat.Schema(refusal.SchemaName)
-		inSchema := rel.Schema == refusal.SchemaName || !schemaExists
-		if rel.Name != refusal.TableName || !inSchema {
-			continue
-		}
+	definition = strings.Replace(definition, " ON ONLY ", " ON ", 1)
+	if l.schema != "" {
+		definition = strings.Replace(definition, " ON "+schema+".", " ON "+sql.QuoteIdent(l.schema)+".", 1)
+	}
+	l.notice("rows share a key of the unique index %q: %s After changing them, run: %s", name, refusal.Detail, definition)
+	_, err = conn.Exec(ctx, "DROP INDEX "+qualified(schema, name))
+	return err
+}
+
+// finishImport completes the definitions, apart from the indexes that this or an earlier run has dropped.
+func (r *restorer) finishImport(ctx context.Context, conn *pgx.Conn, request catalogcopy.Request) error {
+	dropped := map[types.OID]bool{}
+	for _, rel := range request.Objects.Relations {
 		for _, x := range rel.Indexes {
-			if x.Name == refusal.ConstraintName && mayBeOutdated(x) && !o[x.OID] {
-				o.addWithPartitions(cat, rel, x)
-				return fmt.Sprintf("the unique index %q of table %s.%s is left out, because rows share a key: %s Change them, and create it again on %s",
-					x.Name, rel.Schema, rel.Name, refusal.Detail, describeKeys(rel, x)), true
+			if !isComputedKey(x) {
+				continue
+			}
+			var missing bool
+			err := conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NULL", qualified(rel.Schema, x.Name)).Scan(&missing)
+			if err != nil {
+				return err
+			}
+			if missing {
+				dropped[x.OID] = true
+				r.notice("in database %q, the unique index %q of table %s is left out, because rows share a key",
+					request.Database, x.Name, qualified(rel.Schema, rel.Name))
 			}
 		}
+		rel.Indexes = slices.DeleteFunc(rel.Indexes, func(x *catalog.Index) bool { return dropped[x.OID] })
 	}
-	return "", false
+	return runStage(ctx, conn, catalogcopy.Finish, request)
 }
 
-// addWithPartitions adds an index, and those like it in the other tables of its partition tree.
-func (o omittedIndexes) addWithPartitions(cat *catalog.Catalog, rel *catalog.Relation, x *catalog.Index) {
-	root := rel
-	if ancestors := cat.Ancestors(rel); len(ancestors) > 0 {
-		root = ancestors[len(ancestors)-1]
-	}
-	for _, member := range append(cat.Descendants(root), root) {
-		for _, y := range member.Indexes {
-			if y.Unique && describeKeys(member, y) == describeKeys(rel, x) {
-				o[y.OID] = true
-			}
-		}
-	}
-}
-
-func mayBeOutdated(x *catalog.Index) bool {
+func isComputedKey(x *catalog.Index) bool {
 	_, plain := x.Columns()
-	computed := !plain || x.Where != ""
-	return computed && !x.FixedRounding
-}
-
-func describeKeys(rel *catalog.Relation, x *catalog.Index) string {
-	var keys []string
-	for _, key := range x.Keys {
-		if key.Column != 0 {
-			keys = append(keys, rel.Columns[key.Column-1].Name)
-		} else {
-			keys = append(keys, key.Shown())
-		}
-	}
-	text := "(" + strings.Join(keys, ", ") + ")"
-	if x.Where != "" {
-		text += " WHERE " + x.Where
-	}
-	return text
+	return x.Unique && (!plain || x.Where != "")
 }

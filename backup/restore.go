@@ -70,7 +70,6 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 	}
 	defer state.close()
 	job := &restorer{server: s, state: state, main: main, result: Restored{At: state.at}, keepRetention: o.KeepRetention}
-	job.omitted = omittedIndexes{}
 	if o.Shard != 0 {
 		err = job.restoreShard(ctx, o)
 	} else if o.Tenant != nil {
@@ -95,7 +94,6 @@ type restorer struct {
 
 	keepRetention bool
 	reminders     []string
-	omitted       omittedIndexes
 }
 
 // remind adds a notice for the end of the restore, once.
@@ -112,11 +110,7 @@ func (r *restorer) export(name string) (*catalogcopy.Objects, error) {
 			return nil, fmt.Errorf("database %q was still being restored or copied at %s", name, r.state.at)
 		}
 		if d.Name == name {
-			objects, err := catalogcopy.Export(r.state.cat, d.OID)
-			if err == nil {
-				r.omitted.removeFrom(objects)
-			}
-			return objects, err
+			return catalogcopy.Export(r.state.cat, d.OID)
 		}
 		names = append(names, d.Name)
 	}

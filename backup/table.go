@@ -50,26 +50,9 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 	if err != nil {
 		return err
 	}
-	for {
-		r.result.Tables, r.result.Rows = 0, 0
-		if stages {
-			err = staged.run(ctx, c)
-		} else {
-			err = r.loadTableAtOnce(ctx, c, database, target, rel)
-		}
-		notice, added := r.omitted.addViolated(r.state.cat.In(objects.Database.OID), err)
-		if !added {
-			staged.reportUnfinished(err)
-			return err
-		}
-		r.remind("%s", notice)
-		if err := c.do(ctx, staged.discard); err != nil {
-			return err
-		}
+	if stages {
+		return staged.run(ctx, c)
 	}
-}
-
-func (r *restorer) loadTableAtOnce(ctx context.Context, c *session, database, target string, rel *catalog.Relation) error {
 	attempts := 0
 	return c.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		r.result.Tables, r.result.Rows = 0, 0
@@ -108,7 +91,7 @@ func (r *restorer) defineTable(
 
 // completeTable gives a loaded table the rest of its definition.
 func (r *restorer) completeTable(ctx context.Context, tx pgx.Tx, d tableDefinition) error {
-	if err := runStage(ctx, tx.Conn(), catalogcopy.Finish, d.Request); err != nil {
+	if err := r.finishImport(ctx, tx.Conn(), d.Request); err != nil {
 		return err
 	}
 	for _, pair := range d.renamed {
@@ -162,17 +145,32 @@ func (r *restorer) loadTable(ctx context.Context, tx pgx.Tx, database, target st
 	if err := r.beginImport(ctx, conn, definition.Request); err != nil {
 		return err
 	}
-	t, err := newTableCopy(ctx, conn, r, rel)
-	if err != nil {
-		return err
+	load := func() error {
+		t, err := newTableCopy(ctx, conn, r, rel)
+		if err != nil {
+			return err
+		}
+		return r.copyTables([]*tableCopy{t}, func(produce producer) error {
+			return produce(ctx, func(t task) error { return t(ctx, conn) })
+		})
 	}
-	err = r.copyTables([]*tableCopy{t}, func(produce producer) error {
-		return produce(ctx, func(t task) error { return t(ctx, conn) })
-	})
-	if err != nil {
+	if slices.ContainsFunc(rel.Indexes, isComputedKey) {
+		load = anywayInTransaction(ctx, r, tx, load)
+	}
+	if err := load(); err != nil {
 		return err
 	}
 	return r.completeTable(ctx, tx, definition)
+}
+
+// anywayInTransaction returns an anywayLoad that tries load under a savepoint.
+func anywayInTransaction(ctx context.Context, r *restorer, tx pgx.Tx, load func() error) func() error {
+	l := anywayLoad{
+		restorer: r,
+		load:     func() error { return pgx.BeginFunc(ctx, tx, func(pgx.Tx) error { return load() }) },
+		onTarget: func(ctx context.Context, t task) error { return t(ctx, tx.Conn()) },
+	}
+	return func() error { return l.run(ctx) }
 }
 
 // renameTaken avoids the names that other relations of the target have, and some more. It sets d.renamed and d.avoided.

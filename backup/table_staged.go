@@ -19,7 +19,6 @@ type stagedTable struct {
 	target   string
 	rel      *catalog.Relation
 	ledger   ledger
-	begun    bool // the target has the table and its ledger
 }
 
 func newStagedTable(r *restorer, database, target string, rel *catalog.Relation) *stagedTable {
@@ -49,24 +48,15 @@ func (s *stagedTable) run(ctx context.Context, c *session) error {
 	if err := c.do(ctx, s.begin); err != nil {
 		return err
 	}
-	s.begun = true
-	if err := s.load(ctx, c); err != nil {
-		return err
+	load := func() error { return s.load(ctx, c) }
+	err := anywayLoad{restorer: s.restorer, load: load, onTarget: c.do, schema: s.rel.Schema}.run(ctx)
+	if err == nil {
+		err = s.finish(ctx, c)
 	}
-	return s.finish(ctx, c)
-}
-
-// reportUnfinished says how to go on after run has returned an error.
-func (s *stagedTable) reportUnfinished(err error) {
-	if err != nil && s.begun {
+	if err != nil {
 		s.notice("the restore is incomplete: run it again with --until %s to continue, or discard it by DROP SCHEMA %s CASCADE",
 			s.state.at.LSN(), s.ledger.schema)
 	}
-}
-
-// discard drops what run has loaded, if anything.
-func (s *stagedTable) discard(ctx context.Context, conn *pgx.Conn) error {
-	_, err := conn.Exec(ctx, "DROP SCHEMA IF EXISTS "+s.ledger.schema+" CASCADE")
 	return err
 }
 
